@@ -215,17 +215,25 @@ def _timed(measured: Figures, judged: Mapping[str, Any]) -> list[Figure]:
         if overall.latency is not None:
             numbers = " / ".join(_latency_texts(overall.latency))
             figures.append(Figure(name="latency p50 / p99 / max", value=numbers, note="ms"))
-    outages = measured.outages
+    return [*figures, _unavailable(measured)]
+
+
+def _unavailable(measured: Figures) -> Figure:
+    """Return the total of the outages, of the reads or of the writes if theirs is larger."""
+    kinds = {kind: each.outages for kind, each in measured.by_kind.items()}
+    sets = {"": measured.outages, **kinds}
+    worst = max(sets, key=lambda kind: round(sets[kind].total_s, 1))
+    outages = sets[worst]
     notes = [f"longest {outages.longest_s:.1f} s"] if outages.windows else []
-    for kind, each in measured.by_kind.items():
-        if round(each.outages.total_s, 1) > round(outages.total_s, 1):
-            notes.append(f"for {kind} {each.outages.total_s:.1f} s in total")
+    if worst:
+        notes += (f"{kind} {each.total_s:.1f} s" for kind, each in kinds.items() if kind != worst)
+        notes.append(f"all operations {measured.outages.total_s:.1f} s")
     of_shards = [each for kinds in measured.by_shard.values() for each in kinds.values()]
-    worst_s = max((each.outages.total_s for each in of_shards), default=0.0)
-    if round(worst_s, 1) > round(outages.total_s, 1):
-        notes.append(f"for one shard {worst_s:.1f} s in total")
-    value = f"{outages.total_s:.1f} s"
-    return [*figures, Figure(name="unavailable", value=value, note=" · ".join(notes))]
+    shard_s = max((each.outages.total_s for each in of_shards), default=0.0)
+    if round(shard_s, 1) > round(outages.total_s, 1):
+        notes.append(f"for one shard {shard_s:.1f} s in total")
+    name = f"{worst} unavailable".strip()
+    return Figure(name=name, value=f"{outages.total_s:.1f} s", note=" · ".join(notes))
 
 
 def _duration(seconds: float, judged: Mapping[str, Any]) -> Figure:

@@ -337,9 +337,10 @@ def _logs(
         return []
     steps = [shown.history.operations[index] for index in shown.suspects[:ANCHORS_MAX]]
     faults = timeline.faults
-    return log_rows(
-        subject.logs, steps, faults, origin=shown.origin, end=shown.end, moments=subject.moments
-    )
+    origin, end = shown.origin, shown.end
+    if not (shown.history.operations or shown.faults.bands or shown.faults.marks):
+        return log_rows(subject.logs, steps, faults, origin=None, end=2**62)
+    return log_rows(subject.logs, steps, faults, origin=origin, end=end, moments=subject.moments)
 
 
 def _mentions(shown: Shown, subject: Subject) -> dict[str, Any]:

@@ -96,7 +96,7 @@ def log_rows(
     steps: Sequence[Operation],
     faults: Sequence[Fault],
     *,
-    origin: float,
+    origin: float | None,
     end: float,
     moments: Sequence[float] = (),
 ) -> list[LogRow]:
@@ -104,7 +104,7 @@ def log_rows(
 
     The first of `steps` is the violating operation. Without steps, the lines are those around `end`.
     If it is known at which `moments` the damage was done, the lines are those around them, and the
-    page scrolls to the first.
+    page scrolls to the first. Without an `origin`, the times count from the first row.
     """
     times_of_steps = [t for o in steps for t in (o.call_time, o.return_time) if t is not None]
     lines = log_lines(directories, moments or times_of_steps or [end], {o.node for o in steps})
@@ -131,6 +131,8 @@ def log_rows(
             if first <= time <= last
         ]
     timed.sort(key=lambda row: row[0])
+    if origin is None:
+        origin = min((time for time, *_ in timed), default=0)
     opening = (
         min(timed, key=lambda row: abs(row[0] - moments[0]), default=None) if moments else None
     )

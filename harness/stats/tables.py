@@ -168,6 +168,11 @@ def _recoveries(summary: Summary) -> list[Table]:
         "A fault shows the longest outage that overlaps it. The last column is how long an outage "
         "went on after the fault's end."
     )
+    if _exceeds_outages(summary):
+        note += (
+            " A recovery counts from the fault's start, and an outage only from a request that went "
+            "unserved, so the recovery can be longer."
+        )
     if summary.shards or any(each.shard for each in summary.failovers):
         note += " A success in any shard ends these outages."
     elif summary.failovers:
@@ -186,6 +191,15 @@ def _recoveries(summary: Summary) -> list[Table]:
             labels=2,
         ),
     ]
+
+
+def _exceeds_outages(summary: Summary) -> bool:
+    """Return whether a recovery is visibly longer than the longest outage of its kind."""
+    return any(
+        round(seconds or 0, 2) > round(summary.longest_unavailable_s[kind] or 0, 2)
+        for fault in summary.faults
+        for kind, seconds in fault.recovery_s.items()
+    )
 
 
 def _during_faults(summary: Summary) -> Table:

@@ -15,6 +15,8 @@ from itertools import pairwise
 from math import inf
 from typing import Final, Literal, NamedTuple
 
+from msgspec import structs
+
 from gong.harness.formatting.text import name_text
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.bands import NUMBERED_SHARD, nodes_text
@@ -109,7 +111,7 @@ def failovers_of(timeline: Timeline, load: Load, parts: Parts) -> Iterator[Failo
     """Yield a result for each fault on a leader, and for each shard that it has hit."""
     rejoins, results = Rejoins(timeline, parts), list[tuple[_Trial, Failover]]()
     for number, fault in enumerate(timeline.faults):
-        if (loss := fault.leader_loss) is not None:
+        if (loss := fault.leader_loss or _unrecorded_loss(fault, timeline, load)) is not None:
             trial = _Trial(fault, loss, timeline, load, parts)
             rejoined, absent = rejoins.time_of(fault, loss), rejoins.absent_at(fault, loss)
             rejoin_s = _seconds(max(rejoined - loss.until, 0)) if rejoined < inf else None
@@ -123,6 +125,21 @@ def failovers_of(timeline: Timeline, load: Load, parts: Parts) -> Iterator[Failo
     for trial, each in results:
         is_open = each.outcome == "not measured" and (each.fault, each.shard) not in elected
         yield trial.after_whole_wait(each) if is_open else each
+
+
+def _unrecorded_loss(fault: Fault, timeline: Timeline, load: Load) -> LeaderLoss | None:
+    """Return what a fault on a leader had hit if its run was killed before the fault could record that."""
+    is_on_leader = fault.value.get("leader") is True and fault.declared.is_confined
+    if fault.end < inf or not is_on_leader:
+        return None
+    if any(each.f == "heal" for each in timeline.history.annotations):
+        return None
+    loss = LeaderLoss(
+        nodes=fault.nodes, shards=(), until=int(load.end), bound_s=inf, is_tolerable=True
+    )
+    leaders = {each.shard: each.name for each in timeline.leaders if each.time <= fault.start}
+    shards = (shard for shard, name in leaders.items() if loss.includes(name))
+    return structs.replace(loss, shards=(*shards,)) if len(leaders) > 1 else loss
 
 
 def _without(absent: Sequence[str], failover: Failover) -> Failover:

@@ -13,7 +13,9 @@ from gong.harness.timeline.bands import node_number
 from gong.harness.timeline.faults import Fault, LeaderLoss
 from gong.harness.timeline.parts import Parts
 from gong.harness.timeline.timeline import Timeline
+from gong.history import Outcome
 from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
+from gong.history.columns import OUTCOMES
 
 
 class Rejoins:
@@ -25,7 +27,8 @@ class Rejoins:
     def time_of(self, fault: Fault, loss: LeaderLoss) -> float:
         """Return when the fault's nodes had rejoined, or infinity if the history does not show it."""
         if not (nodes := fault.node_numbers & self._serving):
-            return fault.end if fault.is_crash else inf  # a restart ends when the node is healthy
+            is_healthy = fault.is_crash and not self._stays_broken(fault)
+            return fault.end if is_healthy else inf  # a restart ends when the node is healthy
         pending = {*nodes}
         for node, _, served in self._writes(loss.until, inf):
             if served < inf:
@@ -33,6 +36,21 @@ class Rejoins:
             if not pending:
                 return max(served, fault.end)
         return inf
+
+    def _stays_broken(self, fault: Fault) -> bool:
+        """Return whether restarted nodes got writes until the next fault, and all had unknown outcomes.
+
+        That shows nothing if followers had failed their writes before the first fault too.
+        """
+        writes, nodes = self._parts.writes[None], self._parts.responses.nodes
+        later = (each.start for each in self._timeline.faults if each.start > fault.end)
+        first, last = (bisect_left(writes.calls, time) for time in (fault.end, next(later, inf)))
+        outcomes = {
+            OUTCOMES[writes.outcomes[place]]
+            for place in range(first, last)
+            if node_number(str(nodes[writes.positions[place]])) in fault.node_numbers
+        }
+        return outcomes == {Outcome.UNKNOWN} and bool(self._first_serving)
 
     def absent_at(self, fault: Fault, loss: LeaderLoss) -> list[str]:
         """Return the other nodes that had restarted shortly before a fault, and still refused writes."""
@@ -61,14 +79,18 @@ class Rejoins:
         return was_asked and others_served
 
     @cached_property
-    def _serving(self) -> set[str]:
+    def _first_serving(self) -> set[str]:
         """The nodes that served writes before the first fault, if all that got some did so."""
-        first = self._timeline.faults[0].start
-        writes = [*self._writes(-inf, first - UNAVAILABLE_S * NS_PER_S)]
+        writes = [*self._writes(-inf, self._timeline.faults[0].start - UNAVAILABLE_S * NS_PER_S)]
         serving = {node for node, _, served in writes if served < inf}
+        return serving if all(node in serving for node, _, _ in writes) else set()
+
+    @cached_property
+    def _serving(self) -> set[str]:
+        """The same, if a follower is among them."""
+        first = self._timeline.faults[0].start
         leaders = {node_number(each.name) for each in self._timeline.leaders if each.time <= first}
-        all_serve = all(node in serving for node, _, _ in writes)
-        return serving if all_serve and serving - leaders else set()
+        return self._first_serving if self._first_serving - leaders else set()
 
     def _writes(self, start: float, end: float) -> Iterator[tuple[str, float, float]]:
         """Yield the node and the call of each write, and when it succeeded or else infinity."""

@@ -71,14 +71,28 @@ def test_the_focus_returns_to_the_timeline_when_the_details_close(chromium, page
     assert hands.look(f"{FOCUSED}.id") == "scroller"
 
 
-def test_a_window_of_400_pixels_shows_the_details_and_their_operation(chromium, page):
+def test_a_toolbar_of_two_lines_does_not_cover_the_details(chromium, page):
+    hands = chromium.open(page)
+    hands.resize(1100, 768)
+    hands.place("order")
+    toolbar, details = hands.look(
+        "['toolbar', 'details'].map(id => document.getElementById(id).getBoundingClientRect().toJSON())"
+    )
+    assert 50 < toolbar["bottom"] <= details["top"]
+
+
+@pytest.mark.parametrize("way", ["table", "key"])
+def test_a_window_of_400_pixels_shows_the_details_below_the_rows(chromium, page, way):
     hands = chromium.open(page, "#rows=process")
     hands.resize(400, 700)
-    hands.look("document.querySelector('#operations .culprit').click()")
-    details, rows = (
-        hands.look(f"document.getElementById('{name}').getBoundingClientRect().toJSON()")
-        for name in ("details", "scroller")
-    )
-    assert 0 <= rows["top"] < rows["top"] + 3 * 18 < details["top"] < details["bottom"] - 200
+    if way == "table":
+        hands.look("document.querySelector('#operations .culprit').click()")
+    else:
+        hands.press("n")
+    box = "document.getElementById('{}').getBoundingClientRect().toJSON()".format
+    details, rows = hands.look(box("details")), hands.look(box("scroller"))
+    assert 0 <= rows["top"] < rows["bottom"] <= details["top"] < details["bottom"] - 200
     assert details["bottom"] <= 700
     assert hands.look("document.documentElement.scrollWidth") == 400
+    hands.look("scrollTo(0, 0)")
+    assert hands.look(box("scroller"))["bottom"] <= hands.look(box("details"))["top"]

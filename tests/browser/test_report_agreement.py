@@ -13,6 +13,8 @@ from tests.support.harness.jepsen_histories import history_of, operation
 
 pytestmark = pytest.mark.browser
 
+FAILOVER_ROWS = "#failovers td"
+
 
 def texts(hands, selector):
     return hands.look(f"[...document.querySelectorAll('{selector}')].map(e => e.textContent)")
@@ -85,7 +87,9 @@ def test_a_doubt_makes_the_page_of_a_valid_history_undecided(chromium, gong):
 
 
 def test_a_run_whose_server_never_started_has_no_timeline(chromium, tmp_path):
-    document = chromium.open(stored_run("failed-start", tmp_path)).document()
+    hands = chromium.open(stored_run("failed-start", tmp_path))
+    assert texts(hands, "#logs td.number") == ["0.000 s"]
+    document = hands.document()
     assert document.text["verdict"] == "Undecided"
     assert "canvas" not in document.tags
 
@@ -134,3 +138,17 @@ def test_a_killed_run_is_shown_as_far_as_it_got(chromium, tmp_path, share):
     calls = kept.rpartition(b"\n")[0].count(b'"invoke"')
     assert int(document.root.get("data-rendered", 0)) == calls
     assert bool(calls) == bool(share)
+
+
+def test_a_killed_run_has_the_failover_of_the_fault_that_was_in_place(chromium, gong):
+    rows = texts(chromium.open(stored_run("etcd-kill-leader", Path.cwd() / "run")), FAILOVER_ROWS)
+    history = Path("run/history.jsonl")
+    lines = history.read_text().splitlines(keepends=True)
+    restart = max(number for number, line in enumerate(lines) if "leader_loss" in line)
+    history.write_text("".join(lines[:restart]))
+    for name in ("result.json", "observations.json", "report.html"):
+        Path("run", name).unlink()
+    gong("report", "run")
+    found = texts(chromium.open(Path("run/report.html").resolve()), FAILOVER_ROWS)
+    assert found == [*rows[:-1], "-"]
+    assert len(found) == 2 * 7

@@ -67,9 +67,41 @@ def test_a_slow_request_is_drawn_only_at_its_own_time(chromium, page):
     marks = drawn(hands, "from=0&to=40", "marks", "latency")
     width = hands.look("latency.clientWidth") - GUTTER - MARGIN
     # The scale runs from 1 ms to 10 s. Grid lines and faults begin at its edges.
-    slow = [(x - GUTTER) / width * 40 for x, y, _ in marks if 0 < y < 70 and x > GUTTER]
+    slow = [(x - GUTTER) / width * 40 for x, y, _ in marks if 0 < y < 150 and x > GUTTER]
     assert slow
     assert slow == pytest.approx([PAUSE_MS / 1000] * len(slow), abs=0.25)
+
+
+def tip_at(hands, canvas, seconds, y):
+    left, top, width = hands.place(canvas)
+    hands.mouse("mouseMoved", left + GUTTER + seconds / 40 * (width - GUTTER - MARGIN), top + y)
+    return hands.look("tip.hidden ? '' : tip.textContent").splitlines()
+
+
+def test_the_charts_have_room_and_show_their_values_under_the_pointer(chromium, page):
+    hands = chromium.open(page, "#from=0&to=40")
+    assert min(hands.look("[rate.clientHeight, latency.clientHeight]")) >= 140
+    assert tip_at(hands, "rate", 11, 50) == ["10.0 s to 12.0 s", "ok 10/s · fail 0/s · unknown 0/s"]
+    assert tip_at(hands, "rate", 21, 50)[2:] == ["during pause on n1"]
+    assert tip_at(hands, "latency", 11, 20)[1:] == ["write: p50 2.00 ms · p99 2.00 ms"]
+    assert tip_at(hands, "latency", 20.1, 54)[0] == "#201 write 1 · ok · 1.10 s"
+
+
+def test_the_key_figure_is_that_of_the_writes_if_only_they_were_unavailable(chromium, tmp_path):
+    path, tick = tmp_path / "history.jsonl", 0
+    with Recorder(path, lambda: tick * 100 * MS) as recorder:
+        for tick in range(30):
+            recorder.ok(recorder.invoke(0, "read"), None)
+            call = recorder.invoke(0, "write", None)
+            if 10 <= tick < 20:
+                recorder.fail(call, "read-only")
+            else:
+                recorder.ok(call, None)
+    write_report(tmp_path / "page.html", load(path), "register")
+    hands = chromium.open(tmp_path / "page.html")
+    assert "writes unavailable1.0 s longest 1.0 s · reads 0.0 s · all operations 0.0 s" in (
+        hands.look("document.querySelector('.figures').textContent")
+    )
 
 
 def test_the_outage_is_among_the_key_figures(chromium, page):

@@ -1,8 +1,9 @@
 // Throughput, the overview and the time axis that all charts share.
 
-const RATE_HEIGHT = 52;
+const RATE_HEIGHT = 140;
 const OVERVIEW_HEIGHT = 34;
 const AXIS_HEIGHT = 22;
+const HINT_FAULTS_MAX = 3;
 
 /** Width of a bucket on the screen: wide enough for a dozen of the visible operations. */
 function bucketPixels() {
@@ -19,13 +20,16 @@ const endedWithin = (from, to, isSummarised) =>
       : lowerBound(times, to) - lowerBound(times, from),
   );
 
+/** The length of time of a bucket that is about `pixels` wide while [from, to] is shown. */
+const bucketWidth = (from, to, pixels) => roundStep(((to - from) / view.plotWidth) * pixels);
+
 /**
  * Bars per bucket: ok below, then unknown, then failed. Returns the rate at the top of the scale.
  *
  * The load sets the scale. The final reads come as fast as they can, so their bars may be cut off.
  */
 function rateBars(pen, from, to, x, height, pixels) {
-  const width = roundStep(((to - from) / view.plotWidth) * pixels);
+  const width = bucketWidth(from, to, pixels);
   const bars = [];
   for (let start = Math.floor(from / width) * width; start < to; start += width) {
     const counts = endedWithin(start, start + width, usesSummary(from, to));
@@ -64,16 +68,37 @@ function drawRate(canvas) {
   clipPlot(pen, RATE_HEIGHT);
   wash(pen, RATE_HEIGHT);
   timeGrid(pen, RATE_HEIGHT);
-  pen.translate(0, 8);
-  const perSecond = rateBars(pen, view.from, view.to, (t) => view.x(t), RATE_HEIGHT - 12, bucketPixels());
-  pen.translate(0, -8);
+  const [top, height] = [8, RATE_HEIGHT - 16];
+  const shares = [1, 0.75, 0.5, 0.25, 0];
+  pen.translate(0, top);
+  pen.fillStyle = ink.grid;
+  for (const share of shares) pen.fillRect(GUTTER, (1 - share) * height, view.plotWidth, 1);
+  const perSecond = rateBars(pen, view.from, view.to, (t) => view.x(t), height, bucketPixels());
   pen.restore();
-  gutterText(pen, formatRate(perSecond), 9);
-  gutterText(pen, "0", RATE_HEIGHT - 8);
+  for (const share of shares) gutterText(pen, formatRate(share * perSecond), top + (1 - share) * height);
 }
 
-const formatRate = (rate) =>
-  rate >= 1e6 ? rate / 1e6 + "M/s" : rate >= 1e4 ? rate / 1e3 + "k/s" : +rate.toPrecision(3) + "/s";
+/** The period and the rates of the bar at `x`. */
+function rateAt(x) {
+  if (x < GUTTER) return "";
+  const width = bucketWidth(view.from, view.to, bucketPixels());
+  const start = Math.floor(view.time(x) / width) * width;
+  const counts = endedWithin(start, start + width, usesSummary(view.from, view.to));
+  const rates = OUTCOME_WORDS.map((word, outcome) => `${word} ${formatRate((counts[outcome] / width) * 1e9)}`);
+  return describePeriod(start, start + width, [rates.join(" · ")]);
+}
+
+/** Put a period before the lines with its values, and its faults after them. */
+function describePeriod(from, to, lines) {
+  const period = [from, to].map((time) => formatTime(time, (to - from) / 10)).join(" to ");
+  const faults = data.bands.filter((band) => band.start < to && from < bandEnd(band)).slice(0, HINT_FAULTS_MAX);
+  return [period, ...lines, ...faults.map((band) => `during ${band.kind} on ${band.target}`)].join("\n");
+}
+
+function formatRate(rate) {
+  const [unit, prefix] = rate >= 1e6 ? [1e6, "M"] : rate >= 1e4 ? [1e3, "k"] : [1, ""];
+  return `${+(rate / unit).toPrecision(3)}${prefix}/s`;
+}
 
 /** The whole history in one strip, with the visible part framed. */
 function drawOverview(canvas) {

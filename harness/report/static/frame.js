@@ -5,14 +5,18 @@ const page = document.documentElement;
 const scroller = element("scroller");
 const grouping = element("grouping");
 const STACK_MARGINS = 40;
+const DETAILS_SHARE = 0.42; // of a narrow window's height, as in page.css
 const ROWS_HEIGHT_MIN = 144;
 const ROWS_HEIGHT_MAX = 560;
 
-/** Give the rows the height that leaves room on the screen for the table below them, and return it. */
+/** Whether the details are below the rows, because the window is too narrow for a column of their own. */
+const isNarrow = () => getComputedStyle(element("details")).position === "static";
+
+/** Give the rows the height that leaves room on the screen for what is below them, and return it. */
 function resizeRows() {
-  const charts = element("charts").offsetHeight + OVERVIEW_HEIGHT + STACK_MARGINS;
-  const others = element("toolbar").offsetHeight + charts + FAULTS_HEIGHT + AXIS_HEIGHT;
-  const room = window.innerHeight - others - (element("panels")?.offsetHeight ?? 0);
+  const wide = element("toolbar").offsetHeight + OVERVIEW_HEIGHT + (element("panels")?.offsetHeight ?? 0);
+  const others = isNarrow() ? window.innerHeight * DETAILS_SHARE : wide;
+  const room = window.innerHeight - others - FAULTS_HEIGHT - AXIS_HEIGHT - STACK_MARGINS;
   const most = Math.min(Math.max(room, ROWS_HEIGHT_MIN), ROWS_HEIGHT_MAX);
   const height = Math.min(Math.max(shown.lanes * PITCH, PITCH) + 2, most);
   scroller.style.height = height + "px";
@@ -31,6 +35,7 @@ function draw() {
   if (hasClock && operations.count) {
     drawLatency(element("latency"));
     drawRate(element("rate"));
+    drawAxis(element("charts-axis"));
   }
   drawAxis(element("axis"));
   const drawn = drawTimeline(element("rows"), scroller.scrollTop, height);
@@ -40,6 +45,7 @@ function draw() {
   element("count").textContent =
     `${shown.count.toLocaleString("en")} of ${total.toLocaleString("en")} operations, ` +
     `${shown.rows.length} row${shown.rows.length === 1 ? "" : "s"}`;
+  element("details").style.setProperty("--toolbar-height", element("toolbar").offsetHeight + "px");
 }
 
 let scheduled = false;

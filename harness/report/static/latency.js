@@ -1,6 +1,7 @@
 // The chart of latencies: a dot for each operation, and the p50 and the p99 of each series.
 
-const LATENCY_HEIGHT = 96;
+const LATENCY_HEIGHT = 200;
+const DOT_REACH = 5; // pixels from which the pointer picks a dot
 const BUCKET_MIN = 3; // the minimum number of operations for meaningful quantiles
 const caches = data.series.map(() => ({ name: "", value: null }));
 const showsSeries = data.series.map(() => true);
@@ -33,12 +34,16 @@ function latencyBuckets(series, width) {
   cache.name = name;
   cache.value = buckets.flatMap(({ number, period, members }, place) => {
     const follows = buckets[place - 1]?.period === period && buckets[place - 1].number === number - 1;
-    return follows ? [quantilesOf(members)] : [null, quantilesOf(members)];
+    const quantiles = quantilesOf(members, [
+      Math.max(number * width, FAULT_EDGES[period - 1] ?? -Infinity),
+      Math.min((number + 1) * width, FAULT_EDGES[period] ?? Infinity),
+    ]);
+    return follows ? [quantiles] : [null, quantiles];
   });
   return cache.value;
 }
 
-function quantilesOf(members) {
+function quantilesOf(members, period) {
   if (members.length < BUCKET_MIN) return null;
   const latency = (i) => operations.end[i] - operations.call[i];
   const sorted = Float64Array.from(members, latency).sort();
@@ -46,7 +51,7 @@ function quantilesOf(members) {
     const value = sorted[Math.ceil(share * sorted.length) - 1];
     return [operations.call[members.find((i) => latency(i) === value)], value];
   };
-  return { p50: at(0.5), p99: at(0.99) };
+  return { period, p50: at(0.5), p99: at(0.99) };
 }
 
 const latencyRange = (() => {
@@ -68,12 +73,47 @@ const latencyRange = (() => {
   return [from, Math.max(Math.ceil(Math.log10(high)), from + 1)];
 })();
 
+function latencyY(latency) {
+  const [low, high] = latencyRange;
+  return LATENCY_HEIGHT - 8 - ((Math.log10(Math.max(latency, 1)) - low) / (high - low)) * (LATENCY_HEIGHT - 18);
+}
+
+/** The buckets that the chart shows for a series. */
+function shownQuantiles(series) {
+  if (!showsSeries[series]) return [];
+  if (usesSummary(view.from, view.to)) return summarisedLatency(series);
+  const pixels = Math.min(bucketPixels() * data.series.length, view.plotWidth / 12);
+  return latencyBuckets(series, bucketWidth(view.from, view.to, pixels));
+}
+
+/** The p50 and the p99 of each series in the bucket at `x`. */
+function quantilesAt(x) {
+  const time = view.time(x);
+  const found = data.series.flatMap((name, series) => {
+    const bucket = shownQuantiles(series).find((each) => each?.period[0] <= time && time < each.period[1]);
+    return bucket ? [{ name, ...bucket }] : [];
+  });
+  if (x < GUTTER || !found.length) return "";
+  const lines = found.map(({ name, p50, p99 }) => `${name}: p50 ${formatDuration(p50[1])} · p99 ${formatDuration(p99[1])}`);
+  return describePeriod(...found[0].period, lines);
+}
+
+/** The operation whose dot is closest to a point, or -1 if none is near. */
+function dotAt(x, y) {
+  let [found, least] = [-1, DOT_REACH];
+  let position = lowerBound(shown.calls, view.time(Math.max(x - DOT_REACH, GUTTER)));
+  for (; position < shown.count && shown.calls[position] <= view.time(x + DOT_REACH); position++) {
+    const i = shown.order[position];
+    if (!operations.answered[i] || (operations.outcome[i] === OK && !showsSeries[seriesOf[operations.f[i]]])) continue;
+    const distance = Math.hypot(view.x(operations.call[i]) - x, latencyY(operations.end[i] - operations.call[i]) - y);
+    if (distance < least) [found, least] = [i, distance];
+  }
+  return found;
+}
+
 function drawLatency(canvas) {
   const pen = openCanvas(canvas, LATENCY_HEIGHT);
-  const [low, high] = latencyRange;
-  const y = (latency) =>
-    LATENCY_HEIGHT - 8 -
-    ((Math.log10(Math.max(latency, 1)) - low) / (high - low)) * (LATENCY_HEIGHT - 18);
+  const [[low, high], y] = [latencyRange, latencyY];
   for (let decade = low; decade <= high; decade++) {
     gutterText(pen, formatDecade(decade), y(10 ** decade));
   }
@@ -85,14 +125,9 @@ function drawLatency(canvas) {
     pen.fillRect(GUTTER, Math.round(y(10 ** decade)), view.plotWidth, 1);
   }
   scatter(pen, y);
-  const pixels = Math.min(bucketPixels() * data.series.length, view.plotWidth / 12);
-  showsSeries.forEach((isShown, series) => {
-    if (!isShown) return;
-    const buckets = usesSummary(view.from, view.to)
-      ? summarisedLatency(series)
-      : latencyBuckets(series, roundStep(((view.to - view.from) / view.plotWidth) * pixels));
+  data.series.forEach((_, series) => {
     pen.fillStyle = pen.strokeStyle = ink["series-" + series];
-    drawQuantiles(pen, buckets, y);
+    drawQuantiles(pen, shownQuantiles(series), y);
   });
   pen.restore();
 }

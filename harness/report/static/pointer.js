@@ -26,7 +26,7 @@ function listen(canvas, { at = () => -1, hint = () => "" } = {}) {
     } else if (!drag.moved) {
       const i = at(event.offsetX, event.offsetY);
       if (i >= 0 || canvas.id === "rows") select(i);
-      if (i >= 0) scrollToLane(i); // on a narrow screen, its details may have covered it
+      if (i >= 0 && isNarrow()) scrollToLane(i); // its details may be outside the window
     }
     drag = null;
   });
@@ -52,12 +52,13 @@ function hover(event, i, hint) {
     focus.hovered = i;
     redraw();
   }
-  const words = i >= 0 ? describe(i) : hint;
+  const words = `${i >= 0 ? describe(i) : ""}\n${hint}`.trim();
   tip.hidden = !words;
   if (!words) return;
   tip.textContent = words;
   tip.style.left = Math.min(event.clientX + 14, window.innerWidth - 330) + "px";
-  tip.style.top = event.clientY + 18 + "px";
+  const fits = event.clientY + 18 + tip.offsetHeight < window.innerHeight;
+  tip.style.top = event.clientY + (fits ? 18 : -tip.offsetHeight - 8) + "px";
 }
 
 function describe(i) {

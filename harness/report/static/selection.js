@@ -35,30 +35,23 @@ function scrollRowsTo(i) {
   }
 }
 
-/** Scroll the rows, and then the page, so that the lane of an operation and the table below are visible. */
+/** Scroll the rows, and then the page, so that the lane of an operation and its details are visible. */
 function scrollToLane(i) {
   if (shown.laneOf[i] < 0) return;
   scrollRowsTo(i);
-  const top = shown.laneOf[i] * PITCH;
-  const y = scroller.getBoundingClientRect().top + top - scroller.scrollTop;
+  const top = () => scroller.getBoundingClientRect().top + shown.laneOf[i] * PITCH - scroller.scrollTop;
   const covered = Math.max(element("toolbar").getBoundingClientRect().bottom, 0);
-  if (y < covered || y + PITCH > uncoveredHeight()) scrollToRows();
-  const hidden = scroller.getBoundingClientRect().top + top - scroller.scrollTop + PITCH - uncoveredHeight();
-  if (hidden > 0) window.scrollBy(0, hidden);
+  const bottom = isNarrow() ? element("details").getBoundingClientRect().bottom : top() + PITCH;
+  if (top() < covered || bottom > window.innerHeight) scrollToRows();
+  window.scrollBy(0, Math.max(top() + PITCH - window.innerHeight, 0));
 }
 
-/** The height of the window, less that of the details if they lie over the timeline's lower part. */
-function uncoveredHeight() {
-  const details = element("details");
-  const liesOver = focus.selected >= 0 && details.offsetLeft < scroller.offsetLeft + scroller.offsetWidth;
-  return window.innerHeight - (liesOver ? details.offsetHeight : 0);
-}
-
-/** Scroll the page to the rows and the table below them, but no further than to the end of that table. */
+/** Scroll the page to the rows, but no further than to the end of the table or the details below them. */
 function scrollToRows() {
   resizeRows();
-  const above = AXIS_HEIGHT + element("toolbar").offsetHeight;
-  const end = scroller.parentElement.getBoundingClientRect().bottom - window.innerHeight + 4;
+  const above = AXIS_HEIGHT + (isNarrow() ? 0 : element("toolbar").offsetHeight);
+  const last = isNarrow() && focus.selected >= 0 ? element("details") : element("panels");
+  const end = last ? last.getBoundingClientRect().bottom - window.innerHeight + 4 : Infinity;
   window.scrollBy(0, Math.min(scroller.getBoundingClientRect().top - above, end));
 }
 
@@ -86,7 +79,7 @@ function showCounterexample({ reveal = true } = {}) {
 }
 
 function step(direction) {
-  if (focus.selected < 0) return select(shown.order[lowerBound(shown.calls, view.from)] ?? -1);
+  if (focus.selected < 0) return select(shown.order[lowerBound(shown.calls, view.from)] ?? -1, { reveal: true });
   const next = neighbour(focus.selected, direction);
   if (next >= 0) select(next, { reveal: true });
   return undefined;

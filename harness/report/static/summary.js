@@ -22,7 +22,8 @@ function summarisedLatency(series) {
   const first = Math.max(Math.floor(view.from / summary.width) - 1, 0);
   return summary.latency[series].slice(first, view.to / summary.width + 2).map((each, number) => {
     const middle = (first + number + 0.5) * summary.width;
-    return each && { p50: [middle, each[0]], p99: [middle, each[1]], max: [middle, each[2]] };
+    const period = [middle - summary.width / 2, middle + summary.width / 2];
+    return each && { period, p50: [middle, each[0]], p99: [middle, each[1]], max: [middle, each[2]] };
   });
 }
 

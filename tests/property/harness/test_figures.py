@@ -241,6 +241,9 @@ def test_the_result_and_the_report_of_a_run_have_these_figures(tmp_path, seed):
     directory.write_result(RunResult.of(result | dict.fromkeys(expected, 987)))
     page = write_run_report(directory.path).read_text()
     shown = dict(re.findall(r"<dt>([^<]*)</dt><dd>([\d.]+)", page))
+    shown["unavailable"] = re.search(
+        r"(?:<dt>unavailable</dt><dd>|all operations )([\d.]+) s", page
+    )[1]
     names = ("load", "throughput", "unavailable", "leader changes")
     assert [float(shown[name]) for name in names] == pytest.approx(
         [*expected.values()], rel=0.05, abs=0.05
