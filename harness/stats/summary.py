@@ -429,9 +429,9 @@ def _possible_outages(figures: Figures) -> Iterator[str]:
         if each.possible.longest_s > each.outages.longest_s:
             period = max(each.possible.windows, key=lambda window: window.seconds)
             yield (
-                f"from {period.begin_s:.1f} s, no {kind} were served for {period.seconds:.2f} s, but "
-                "they all went to nodes that had just failed; gong counts no outage, because the "
-                "other nodes may have been available"
+                f"from {period.begin_s:.1f} s, no {kind} were served for {period.seconds:.2f} s, "
+                "but they all went to nodes that had just failed; gong counts no outage, because "
+                "the other nodes may have been available"
             )
 
 

@@ -170,8 +170,8 @@ def _recoveries(summary: Summary) -> list[Table]:
     )
     if _exceeds_outages(summary):
         note += (
-            " A recovery counts from the fault's start, and an outage only from a request that went "
-            "unserved, so the recovery can be longer."
+            " A recovery counts from the fault's start, and an outage only from a request that "
+            "went unserved, so the recovery can be longer."
         )
     if summary.shards or any(each.shard for each in summary.failovers):
         note += " A success in any shard ends these outages."

@@ -71,13 +71,15 @@ def test_the_focus_returns_to_the_timeline_when_the_details_close(chromium, page
     assert hands.look(f"{FOCUSED}.id") == "scroller"
 
 
+def box_of(hands, name):
+    return hands.look(f"document.getElementById('{name}').getBoundingClientRect().toJSON()")
+
+
 def test_a_toolbar_of_two_lines_does_not_cover_the_details(chromium, page):
     hands = chromium.open(page)
     hands.resize(1100, 768)
     hands.place("order")
-    toolbar, details = hands.look(
-        "['toolbar', 'details'].map(id => document.getElementById(id).getBoundingClientRect().toJSON())"
-    )
+    toolbar, details = (box_of(hands, name) for name in ("toolbar", "details"))
     assert 50 < toolbar["bottom"] <= details["top"]
 
 
@@ -89,10 +91,9 @@ def test_a_window_of_400_pixels_shows_the_details_below_the_rows(chromium, page,
         hands.look("document.querySelector('#operations .culprit').click()")
     else:
         hands.press("n")
-    box = "document.getElementById('{}').getBoundingClientRect().toJSON()".format
-    details, rows = hands.look(box("details")), hands.look(box("scroller"))
+    details, rows = box_of(hands, "details"), box_of(hands, "scroller")
     assert 0 <= rows["top"] < rows["bottom"] <= details["top"] < details["bottom"] - 200
     assert details["bottom"] <= 700
     assert hands.look("document.documentElement.scrollWidth") == 400
     hands.look("scrollTo(0, 0)")
-    assert hands.look(box("scroller"))["bottom"] <= hands.look(box("details"))["top"]
+    assert box_of(hands, "scroller")["bottom"] <= box_of(hands, "details")["top"]
