@@ -25,13 +25,15 @@ _CODES_MAX: Final = 12
 
 _NAMED: Final = WITH_ARGUMENT | WITHOUT_ARGUMENT | {"delete"}
 
+_OF_OUTCOME: Final = (*fields.STATUS, *fields.ERROR, "unknown")
+
 _HINTS: Final = {
     "type": '"invoke", and then "ok", "fail" (no effect) or "info" (unknown, as after a timeout)',
     "outcome": '"ok" (also for "not found"), "fail" (no effect) or "info" (unknown)',
-    "process": "the client, or 0 if the file does not say",
+    "process": "the client, or str(line) if a completed operation has none",
     "f": 'such as "get", "put", "append", "cas" or "delete"',
     "key": "None if there is only one object",
-    "value": "the argument; [old, new] for a cas",
+    "value": "the argument; [old, new] for a cas, where old is None for an absent key",
     "output": 'the result; None for "not found", and True or False for a cas',
     "return": "None if the outcome is unknown, as after a timeout",
 }
@@ -59,34 +61,57 @@ class Layout:
 
     def examples(self) -> list[Record]:
         """Return the first record of each operation, type and shape."""
-        found: dict[object, Record] = {}
-        for record in self._records:
-            leaves = dict(_leaves(record))
-            codes = (repr(leaves.get(path)) for path in (self._f, self._type) if path)
-            found.setdefault((*leaves, *codes), record)
-        return [*found.values()][:_EXAMPLES_MAX]
+        by_code: dict[object, int] = {}
+        by_shape: dict[object, int] = {}
+        for number, record in enumerate(self._records):
+            leaves = {path: value for path, value in _leaves(record) if value is not None}
+            by_code.setdefault(repr([leaves.get(p or ()) for p in (self._f, self._type)]), number)
+            by_shape.setdefault(tuple(leaves), number)
+        numbers = [*dict.fromkeys((*by_code.values(), *by_shape.values()))][:_EXAMPLES_MAX]
+        return [self._records[number] for number in numbers]
 
     def statement(self) -> Iterator[str]:
         """Yield the lines of the statement, without its indentation."""
+        argument = self._of_side(fields.ARGUMENT, is_result=False)
+        result = self._of_side(fields.ANSWER, is_result=True)
         parts = {
             "process": self._code(_only(self._named(fields.PROCESS))),
             "f": self._operation(),
             "key": self._code(_only(self._named(fields.KEY))),
-            "value": self._code(self._of_side(fields.ARGUMENT, is_result=False)),
-            "output": self._result(),
+            "value": self._code(argument),
+            "output": self._result(result),
             **(self._of_events() if self._type else self._of_operations()),
         }
+        unused = [_spelled(path) for path in self._values if path not in self._used]
+        if is_cas := self._is_cas(has_spare_fields=bool(unused)):
+            if not self._has(argument, list):
+                parts["value"] = f"[..., {parts['value']}] if {is_cas} else {parts['value']}"
+            if not self._has(result, bool):
+                parts["output"] = f"... if {is_cas} else {parts['output']}"
         if not self._type and parts["call"] == "...":
             yield from _OF_EVENTS
-        unused = [_spelled(path) for path in self._values if path not in self._used]
         if unused and self._used:
             yield f"# Not used yet: {', '.join(unused[:_CODES_MAX])}"
+        if is_cas:
+            yield f"f = {parts['f']}" + (f"  # {_HINTS['f']}" if "..." in parts["f"] else "")
+            parts["f"] = "f"
         yield "yield {"
         yield '    "line": line,'
         for part, code in parts.items():
             has_hint = part in _HINTS and ("..." in code or part in _ALWAYS_HINTED)
             yield f'    "{part}": {code},' + (f"  # {_HINTS[part]}" if has_hint else "")
         yield "}"
+
+    def _is_cas(self, *, has_spare_fields: bool) -> str | None:
+        """Return the condition for a cas, if one has that name, or a code and room for its old value."""
+        codes = self._codes(self._f) if self._f else []
+        if named := [code for code in codes if _name(code) == "cas"]:
+            return f"f == {named[0]!r}"
+        has_codes = any(_name(code) not in _NAMED for code in codes)
+        return 'f == "cas"' if has_codes and has_spare_fields else None
+
+    def _has(self, path: _Path | None, kind: type) -> bool:
+        return any(isinstance(value, kind) for value in self._values.get(path or (), ()))
 
     def _of_events(self) -> dict[str, str]:
         assert self._type is not None
@@ -100,19 +125,19 @@ class Layout:
 
     def _of_operations(self) -> dict[str, str]:
         call, return_ = (self._code(_only(self._named(n))) for n in (fields.CALL, fields.RETURN))
-        outcome = _only(self._named((*fields.STATUS, *fields.ERROR)))
         times = {"call": call, "return": return_}
+        if not (found := self._named(_OF_OUTCOME)):
+            return times
         same = {kind: kind for kind in KINDS}
-        return times | {"outcome": self._translated(outcome, same)} if outcome else times
+        return times | {"outcome": "..." if found[1:] else self._translated(found[0], same)}
 
     def _operation(self) -> str:
         codes = self._codes(self._f) if self._f else []
-        known = {code: code for code in codes if str(code).lstrip(":").lower() in _NAMED}
+        known = {code: code for code in codes if _name(code) in _NAMED}
         return self._translated(self._f, known) if self._f else "..."
 
-    def _result(self) -> str:
+    def _result(self, path: _Path | None) -> str:
         """Return the code for the result, which replaces a placeholder such as "" with None."""
-        path = self._of_side(fields.ANSWER, is_result=True)
         code = self._code(path)
         words = Counter(each for each in self._values.get(path or (), ()) if isinstance(each, str))
         for word, _ in words.most_common(_CODES_MAX):
@@ -175,6 +200,10 @@ def _leaves(record: Record) -> Iterator[tuple[_Path, Any]]:
 
 def _only(paths: Sequence[_Path]) -> _Path | None:
     return paths[0] if len(paths) == 1 else None
+
+
+def _name(code: object) -> str:
+    return str(code).lstrip(":").lower()
 
 
 def _word(name: object) -> str:

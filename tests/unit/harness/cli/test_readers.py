@@ -210,6 +210,22 @@ def test_a_skeleton_for_codes_needs_only_their_names(gong, layout, seen, expecte
 
 
 @pytest.mark.medium
+@pytest.mark.parametrize("names", [("put", "CAS"), (0, 1)])
+def test_a_skeleton_asks_for_the_old_value_and_the_result_of_a_cas(gong, names):
+    calls = [(names[0], "a", "", False), (names[1], "b", "a", True), (names[1], "c", "a", True)]
+    records = [
+        flat(at, f, value, "") | {"expected": old, "swapped": has_swapped}
+        for at, (f, value, old, has_swapped) in enumerate(calls)
+    ]
+    Path("own").write_text(json.dumps(records))
+    skeleton = gong("check", "own", "--model", "kv").err.partition("--reader reader.py.\n")[2]
+    skeleton = skeleton.replace("{0: ..., 1: ...}", '{0: "put", 1: "cas"}')
+    skeleton = skeleton.replace("[...", "[r['expected']").replace("... if", "r['swapped'] if")
+    Path("reader.py").write_text(skeleton)
+    assert gong("check", "own", "--reader", "reader.py").code == 1
+
+
+@pytest.mark.medium
 def test_the_advice_for_a_placeholder_works_after_a_delete(gong):
     calls = [("put", "a", ""), ("get", "", "a"), ("delete", "", ""), ("get", "", "")]
     Path("own").write_text(json.dumps([flat(at, *call) for at, call in enumerate(calls)]))
