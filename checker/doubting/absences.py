@@ -130,7 +130,7 @@ def as_observations(operations: Sequence[Operation], positions: Sequence[int]) -
     return changed
 
 
-def describe(operation: Operation) -> tuple[str, str]:
+def describe(operation: Operation, *, is_nil_unknown: bool) -> tuple[str, str]:
     """Return what an operation has reported, and how to record it if that is an observation."""
     meaning = _MEANINGS[operation.f.lower()]
     on_key = "" if operation.key is None else f" of key {show(operation.key)}"
@@ -141,4 +141,6 @@ def describe(operation: Operation) -> tuple[str, str]:
     else:
         seen = f"ended with the error {show(operation.error)}"
         advice = f"Record such a response as ok with the value {show(meaning.output)}"
+        if is_nil_unknown and operation.f == "read":
+            advice += ", name its operation :get, and use the model kv"
     return f"{subject} {seen}. If that means that {meaning.words}", advice

@@ -84,7 +84,7 @@ def _absences(case: Case, history: History) -> Iterator[Doubt]:
         found = verdict.counterexample
         involved = {*found.operations}
         cited.sort(key=lambda o: (o.index != found.operation, o.index not in involved))
-    seen, advice = describe(cited[0])
+    seen, advice = describe(cited[0], is_nil_unknown=history.format.startswith("jepsen"))
     yield Doubt(DoubtKind.NOT_FOUND, f"{seen}, {_consequence(verdict, case)}. {advice}")
 
 
