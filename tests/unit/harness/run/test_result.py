@@ -214,6 +214,26 @@ def test_a_long_outage_fails_the_run(run, limit_s, outcome):
         )
 
 
+def test_requests_that_reach_only_a_dead_node_leave_a_limit_undecided(run):
+    def fail():
+        run.recorder.fail(run.recorder.invoke(0, "put", 2, key="x", node="n1"), "refused")
+        run.wait(1)
+
+    for node in ("n1", "n2", "n3"):
+        run.put(1, node=node)
+    for _ in range(4):
+        fail()
+    for _ in range(2):
+        run.put(1, node="n2")
+        run.get(1, node="n2")
+        run.wait(1)
+        fail()
+    run.mark("heal")
+    result, _ = result_of(run, max_unavailable_s=2)
+    assert result["outcome"] == "undecided"
+    assert "too few went to nodes that were up" in result["reason"]
+
+
 def test_the_time_between_the_load_and_the_final_reads_is_not_an_outage(run):
     run.wait(1)
     run.fail("not the primary")
