@@ -242,7 +242,8 @@ class Service:
         denied = [place for place in acquires if responses.accesses[place] == Access.READ]
         timings = responses.timings.with_outcome(Outcome.FAILED, denied)
         periods = self._outages(waits_of(timings, threshold_s=limit_s, end=self.load.end))
-        outages = _longer_than(limit_s, self.outages)
+        # `possibly_overlong` has a more exact reason for those periods that are no outages.
+        outages = _longer_than(limit_s, self._outages([each.wait for each in self._overall]))
         for period in _longer_than(limit_s, periods):
             if not any(abs(each.end_s - period.end_s) < limit_s for each in outages):
                 return (
