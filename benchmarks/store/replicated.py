@@ -4,6 +4,7 @@ Three local processes replicate a dictionary, with their data in DIRECTORY (defa
 should be on a real disk. Callers in the leader's process set 100-byte values under random 16-byte
 keys, in closed loops. gong has its defaults, and syncs. PySyncObj has a journal and a dump file,
 which it does not sync, and is called with callbacks. Tuned, it does not wait to batch messages.
+With `open_log`, which has no leader, each member applies the chosen entries to its dictionary.
 
 Each round starts a new cluster of each system, and the first table has the medians. A failover
 lasts from a SIGKILL of the leader until a call in another member returns.
@@ -11,12 +12,17 @@ lasts from a SIGKILL of the leader until a call in another member returns.
 For the second table, 50 callers run until the leader has written two snapshots of the full
 dictionary, and for at least `--seconds`. A pause is a time in which no call returns. The memory is
 the highest peak of a member's resident set, without the child that PySyncObj forks for a snapshot.
+
+`--catch-up MB` adds a table. The dictionary is filled with values of 5,000 bytes, and a follower loses
+its data. Its catch-up lasts from its start until its first call returns. `--rounds 0` leaves out the
+first table, and `--entries` without a value the second.
 """
 
 import argparse
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -30,7 +36,7 @@ from random import Random
 from statistics import median
 from typing import Final
 
-from benchmarks.store.replicated_member import GONG, PYSYNCOBJ, TIMEOUT_S
+from benchmarks.store.replicated_member import GONG, LOG, PYSYNCOBJ, TIMEOUT_S
 from benchmarks.tables import add_write_option, format_table, write_table
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.store.bench.meter import cpu_s, filesystem, fsync_ms
@@ -43,24 +49,54 @@ SPEED: Final = {
     "Failover, s": ".2f",
 }
 """The columns of the first table, with their formats."""
-TITLES: Final = ("Replicated dictionary", "Entries in the dictionary")
+TITLES: Final = ("Replicated dictionary", "Entries in the dictionary", "MB in the dictionary")
+LARGE_VALUE_BYTES: Final = 5000
 SIZED: Final = ("gong, asyncio", "PySyncObj, tuned")
 
 
 class Cluster:
-    def __init__(self, members: dict[int, subprocess.Popen[str]], data: Path, entries: int) -> None:
-        self.members, self._data, self._entries = members, data, entries
+    def __init__(self, system: str, data: Path, stack: ExitStack, size: dict[str, int]) -> None:
+        self._system, self._data, self._stack, self._size = system, data, stack, size
+        self._addresses = [f"127.0.0.1:{port}" for port in free_ports(3, Random())]
+        self.members: dict[int, subprocess.Popen[str]] = {}
         self.leader = 1
-        for member in members:
+        for member in (1, 2, 3):
+            self.start(member)
+        for member in self.members:
             self.load(member, calls=1)
-        self.load(self.leader, callers=4, calls=entries // 100, fills=True)
+        self.load(self.leader, callers=4, calls=size["entries"] // 100, fills=True)
+
+    def start(self, me: int) -> None:
+        """Start a member in its own session, because Linux shares CPU time by session."""
+        module = ["-m", "benchmarks.store.replicated_member"]
+        command = [sys.executable, *module, self._system, str(me), self._data, *self._addresses]
+        self.members[me] = subprocess.Popen(  # noqa: S603 - ours
+            command,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
+        )
+        self._stack.enter_context(self.members[me])
+        self._stack.callback(os.killpg, self.members[me].pid, signal.SIGKILL)
+
+    def wipe(self, member: int) -> None:
+        """Kill a member, and delete its data."""
+        pid = self.members[member].pid
+        os.killpg(pid, signal.SIGKILL)
+        os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)  # its id must stay taken
+        for path in self._data.glob(f"*-{member}*"):
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
 
     def load(self, member: int, **options: float) -> dict[str, float]:
         """Let a member perform a `Load`, and return its figures."""
         process = self.members[member]
         assert process.stdout is not None
         usual = {"callers": 1, "calls": sys.maxsize, "seconds": 4 * TIMEOUT_S, "fills": False}
-        load = {**usual, "entries": self._entries, **options}
+        load = {**usual, **self._size, **options}
         print(json.dumps(load), file=process.stdin, flush=True)
         if not (line := process.stdout.readline()):
             raise SystemExit(f"member {member} has ended")
@@ -93,29 +129,11 @@ class Cluster:
 
 
 @contextmanager
-def open_cluster(system: str, directory: Path, entries: int) -> Iterator[Cluster]:
-    addresses = [f"127.0.0.1:{port}" for port in free_ports(3, Random())]
+def open_cluster(
+    system: str, directory: Path, entries: int, value_bytes: int = 100
+) -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory(dir=directory) as data, ExitStack() as stack:
-        members = {}
-        for me in (1, 2, 3):
-            members[me] = subprocess.Popen(  # noqa: S603 - ours
-                [
-                    sys.executable,
-                    "-m",
-                    "benchmarks.store.replicated_member",
-                    system,
-                    str(me),
-                    data,
-                    *addresses,
-                ],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                text=True,
-                start_new_session=True,  # Linux shares CPU time by session
-            )
-            stack.enter_context(members[me])
-            stack.callback(os.killpg, members[me].pid, signal.SIGKILL)
-        yield Cluster(members, Path(data), entries)
+        yield Cluster(system, Path(data), stack, {"entries": entries, "value_bytes": value_bytes})
 
 
 def speed(system: str, directory: Path, seconds: float) -> list[float]:
@@ -150,20 +168,35 @@ def size(system: str, directory: Path, seconds: float, entries: int) -> list[str
         return [f"{entries:,}", system, *(f"{figure:,.0f}" for figure in figures)]
 
 
+def catch_up(system: str, directory: Path, megabytes: int) -> list[str]:
+    """Return a row of the third table."""
+    entries = megabytes * 10**6 // LARGE_VALUE_BYTES
+    with open_cluster(system, directory, entries, LARGE_VALUE_BYTES) as cluster:
+        member = cluster.follower
+        cluster.wipe(member)
+        began = time.perf_counter()
+        cluster.start(member)
+        cluster.load(member, calls=1)
+        seconds, spent = time.perf_counter() - began, cpu_s(cluster.members[member].pid)
+        return [str(megabytes), system, f"{seconds:.1f}", f"{spent:.1f}"]
+
+
 def tables(options: argparse.Namespace) -> Iterator[str]:
-    systems, where = options.system or [*GONG, *PYSYNCOBJ], (options.directory, options.seconds)
-    rounds = [[speed(system, *where) for system in systems] for _ in range(options.rounds)]
-    rows = [
-        [system, *map(format, map(median, zip(*seen, strict=True)), SPEED.values())]
-        for system, *seen in zip(systems, *rounds, strict=True)
-    ]
-    yield format_table([TITLES[0], *SPEED], rows)
-    rows = [
-        size(system, *where, entries)
-        for entries in options.entries
-        for system in options.system or SIZED
-    ]
-    yield format_table([TITLES[1], "System", "Calls/s", "Longest pause, ms", "Memory, MB"], rows)
+    systems = options.system or [*GONG, LOG, *PYSYNCOBJ]
+    sized = [system for system in options.system or SIZED if system != LOG]
+    where = (options.directory, options.seconds)
+    if options.rounds:
+        rounds = [[speed(system, *where) for system in systems] for _ in range(options.rounds)]
+        rows = [
+            [system, *map(format, map(median, zip(*seen, strict=True)), SPEED.values())]
+            for system, *seen in zip(systems, *rounds, strict=True)
+        ]
+        yield format_table([TITLES[0], *SPEED], rows)
+    if rows := [size(system, *where, entries) for entries in options.entries for system in sized]:
+        columns = [TITLES[1], "System", "Calls/s", "Longest pause, ms", "Memory, MB"]
+        yield format_table(columns, rows)
+    if rows := [catch_up(each, options.directory, mb) for mb in options.catch_up for each in sized]:
+        yield format_table([TITLES[2], "System", "Catch-up, s", "CPU s of that member"], rows)
 
 
 def main() -> None:
@@ -172,7 +205,8 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=2.0)
     parser.add_argument("--entries", type=int, nargs="*", default=[10_000, 100_000])
-    parser.add_argument("--system", action="append", choices=[*GONG, *PYSYNCOBJ])
+    parser.add_argument("--catch-up", type=int, nargs="*", default=[], metavar="MB")
+    parser.add_argument("--system", action="append", choices=[*GONG, LOG, *PYSYNCOBJ])
     add_write_option(parser, *TITLES)
     options = parser.parse_args()
     if PYSYNCOBJ.keys() & (options.system or PYSYNCOBJ) and not find_spec("pysyncobj"):

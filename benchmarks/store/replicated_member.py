@@ -39,7 +39,17 @@ class Table:
 class Load:
     """Calls in closed loops, until either the number of calls or the time is used up."""
 
-    def __init__(self, callers: int, entries: int, calls: int, seconds: float, fills: bool) -> None:
+    def __init__(
+        self,
+        *,
+        callers: int,
+        entries: int,
+        value_bytes: int,
+        calls: int,
+        seconds: float,
+        fills: bool,
+    ) -> None:
+        self._value_bytes = value_bytes
         self.callers, self.method = callers, "update" if fills else "set"
         self._entries, self._left, self._fills = entries, calls, fills
         self._random = Random(1)
@@ -52,11 +62,15 @@ class Load:
         while self._left > 0 and (began := time.perf_counter()) < self._deadline:
             self._left -= 1
             if self._fills:
-                yield (dict(map(entry, range(self._left * 100, self._left * 100 + 100))),)
+                yield (dict(map(self._entry, range(self._left * 100, self._left * 100 + 100))),)
             else:
-                yield entry(self._random.randrange(self._entries))
+                yield self._entry(self._random.randrange(self._entries))
             self._ends.append(now := time.perf_counter())
             self._latencies.append(now - began)
+
+    def _entry(self, number: int) -> tuple[str, str]:
+        """Return a key of 16 bytes and its value."""
+        return f"{number:016d}", f"{number:0{self._value_bytes}d}"
 
     def figures(self) -> dict[str, float]:
         return {
@@ -65,11 +79,6 @@ class Load:
             "median_ms": median(self._latencies) * 1000,
             "pause_ms": max(b - a for a, b in pairwise(self._ends)) * 1000,
         }
-
-
-def entry(number: int) -> tuple[str, str]:
-    """Return a key of 16 bytes and a value of 100."""
-    return f"{number:016d}", f"{number:0100d}"
 
 
 def obey(leader: Callable[[], int | None], perform: Callable[[Load], object]) -> None:
@@ -126,6 +135,34 @@ def on_threads(opening: Any) -> None:
         obey(lambda: replica.leader, perform)
 
 
+def on_log(opening: Any) -> None:
+    """Propose the arguments of each call, and apply all chosen entries to a dictionary."""
+    import trio  # noqa: PLC0415 - it must not count as PySyncObj's memory
+
+    async def propose(log: Any, load: Load) -> None:
+        for arguments in load.requests():
+            await log.propose(json.dumps([load.method, *arguments]).encode())
+
+    async def perform(log: Any, load: Load) -> None:
+        async with trio.open_nursery() as callers:
+            for _ in range(load.callers):
+                callers.start_soon(propose, log, load)
+
+    async def apply(log: Any, table: Table) -> None:
+        async for chosen in log.chosen():
+            method, *arguments = json.loads(chosen.value)
+            getattr(table, method)(*arguments)
+
+    async def run() -> None:
+        async with opening as log, trio.open_nursery() as reader:
+            reader.start_soon(apply, log, Table())
+            await trio.to_thread.run_sync(
+                obey, lambda: None, lambda load: trio.from_thread.run(perform, log, load)
+            )
+
+    trio.run(run)
+
+
 def on_pysyncobj(members: list[str], me: int, directory: str, **settings: object) -> None:
     library: Any = import_module("pysyncobj")
     table = import_module("pysyncobj.batteries").ReplDict()
@@ -157,6 +194,7 @@ def on_pysyncobj(members: list[str], me: int, directory: str, **settings: object
 
 
 GONG: Final = {"gong, Trio": on_trio, "gong, asyncio": on_asyncio, "gong, threads": on_threads}
+LOG: Final = "gong, open_log"
 PYSYNCOBJ: Final[dict[str, dict[str, object]]] = {
     "PySyncObj": {},
     "PySyncObj, tuned": {"autoTickPeriod": 0.001, "appendEntriesUseBatch": False},
@@ -165,10 +203,12 @@ PYSYNCOBJ: Final[dict[str, dict[str, object]]] = {
 
 def main(system: str, me: str, directory: str, *members: str) -> None:
     logging.getLogger("gong.node.cluster").setLevel(logging.ERROR)  # every cluster is new
-    if system in PYSYNCOBJ:
+    numbered = dict(enumerate(members, start=1))
+    if system == LOG:
+        on_log(gong.open_log(numbered, me=int(me), directory=directory))
+    elif system in PYSYNCOBJ:
         on_pysyncobj([*members], int(me), directory, **PYSYNCOBJ[system])
     else:
-        numbered = dict(enumerate(members, start=1))
         GONG[system](
             gong.open_replicated(
                 Table, numbered, me=int(me), directory=directory, timeout_s=TIMEOUT_S
