@@ -78,6 +78,8 @@ class Entries:
     def _clear(self) -> None:
         self.by_index: dict[int, LogEntry] = {}
         """The most recent entries in ascending order. Indexes without a value are omitted."""
+        self._indexes: deque[int] = deque()
+        """The keys of `by_index`. A dictionary finds its first key only by skipping all deleted ones."""
         self.by_request: dict[str, int] = {}
         self.emptied_upto = 0
         """Entries up to this index have lost their values. The oldest have also lost their
@@ -94,6 +96,7 @@ class Entries:
             return None
         entry = LogEntry(index, asked.request, asked.values)
         self.by_index[index] = entry
+        self._indexes.append(index)
         self._digest += sum_of([entry])
         self.by_request[asked.request] = index
         self._sizes.append((index, sum(map(len, asked.values))))
@@ -101,7 +104,7 @@ class Entries:
         while self._size > BYTES_KEPT and len(self._sizes) > 1:
             self._empty()
         if len(self.by_index) > ENTRIES_KEPT:
-            oldest = next(iter(self.by_index))
+            oldest = self._indexes.popleft()
             if oldest > self.emptied_upto:
                 self._empty()
             dropped = self.by_index.pop(oldest)
@@ -163,6 +166,7 @@ class Entries:
                 self.emptied_upto = entry.index
                 continue
             self.by_index[entry.index] = entry
+            self._indexes.append(entry.index)
             self.by_request[entry.request] = entry.index
             if entry.values:
                 self._sizes.append((entry.index, sum(map(len, entry.values))))

@@ -387,11 +387,11 @@ class ObjectState:
 
     def _digest(self) -> int:
         if self.offers.is_switched:
-            data = self._encoder.compared(self._values(), ("self",))
+            value, self._size = self._encoder.digest(self._values(), ("self",))
         else:
             data = comparable(self._encoded())
-        self._size = len(data)
-        return hashed(data) % DIGESTS
+            value, self._size = hashed(data), len(data)
+        return value % DIGESTS
 
     def capture(self) -> bytes:
         """Encode the state, which is faster than to copy it. Raises NotEncodable, with the alarm."""

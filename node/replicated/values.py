@@ -60,7 +60,8 @@ from gong.node.replicated.reading import (
     read,
     with_notes,
 )
-from gong.node.replicated.serializing import check_room, dumps
+from gong.node.replicated.serializing import Digest, check_room, digest, dumps
+from gong.node.state_machine.digest import hashed
 
 _DEFERRED_DEPTH: Final = 32
 """The parts of deeper objects follow at the end, so that a linked list does not exhaust the stack."""
@@ -143,6 +144,16 @@ class Encoder:
         except NotEncodable:  # perhaps only because frozen instances are deeply nested
             data = self.encode(values, names)
         return comparable(data)
+
+    def digest(self, values: list[Any], names: Collection[str]) -> Digest:
+        """Hash the result of `compared`, in a fraction of its time and memory if it is large."""
+        writer = _HashingWriter(self._classes.styled(Style.COMPARED), self._constants)
+        try:
+            writer.encode(values, names)
+        except NotEncodable:
+            data = comparable(self.encode(values, names))
+            return Digest(hashed(data), len(data))
+        return writer.digest
 
     def both(self, values: list[Any], names: Collection[str]) -> tuple[bytes, bytes]:
         """Return the results of `encode` and `compared`, usually for the cost of one."""
@@ -257,7 +268,7 @@ class _Writer:
             self._shared_defaults |= shared
             self._start()
             return self._write(values)
-        data = dumps(self._out)
+        data = self._serialized()
         if self._nans is None and self._classes.style is Style.EXACT and _NAN in data:
             # The members do not compare this, since one may have copies from a snapshot of 0.7.0.
             self._nans = {}
@@ -265,6 +276,9 @@ class _Writer:
             self._start()
             return self._write(values)
         return with_notes(data, self._defaults)
+
+    def _serialized(self) -> bytes:
+        return dumps(self._out)
 
     def _marked_nan(self, value: object) -> object:
         assert self._nans is not None
@@ -463,6 +477,16 @@ class _Writer:
         self._keys(keys, depth)
         items = _flat(map(base.values, values))
         self._column(list(items), depth)
+
+
+class _HashingWriter(_Writer):
+    """Leaves a digest instead of bytes. Only `Style.COMPARED` never looks at its bytes again."""
+
+    digest: Digest
+
+    def _serialized(self) -> bytes:
+        self.digest = digest(self._out)
+        return b""
 
 
 def _check_depth(value: object, depth: int) -> None:

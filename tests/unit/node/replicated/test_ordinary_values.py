@@ -8,6 +8,7 @@ from pydantic import BaseModel, HttpUrl, PostgresDsn
 import gong
 from gong.node.replicated.classes import Classes
 from gong.node.replicated.values import Encoder, decode
+from gong.node.state_machine.digest import hashed
 from tests.support.node.object_log import Log
 
 
@@ -52,6 +53,7 @@ def test_a_sentinel_is_compared_like_the_copy_in_an_old_snapshot():
     copies = decode(classes, encoder.old(values, ["it"]))
     assert copies[0][0] is not UNSET
     assert encoder.compared(copies, ["it"]) == encoder.both(values, ["it"])[1]
+    assert encoder.digest(values, ["it"]).value == hashed(encoder.compared(values, ["it"]))
 
 
 async def test_a_new_sentinel_waits_for_all_members():

@@ -3,7 +3,11 @@
 import subprocess
 import sys
 
+import cbor2
 import pytest
+
+from gong.node.replicated.serializing import digest, dumps
+from gong.node.state_machine.digest import hashed
 
 PROGRAM = """
 import resource
@@ -21,6 +25,13 @@ for column in ([bytes(500_000)] * 20, [bytes(10**7)], ["é" * 5 * 10**6], ["a" *
             outcomes.add("no memory")
     assert outcomes == {True, "no memory"}, outcomes
 """
+
+
+@pytest.mark.parametrize("column", [[1, "a"], ["é" * 5000] * 3, list(range(3000)), [bytes(10**5)]])
+def test_short_and_long_encodings_and_their_digests_are_those_of_cbor2(column):
+    data = cbor2.dumps(["name", column])
+    assert dumps(["name", column]) == data
+    assert digest(["name", column]) == (hashed(data), len(data))
 
 
 @pytest.mark.slow

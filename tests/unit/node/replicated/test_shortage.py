@@ -119,7 +119,7 @@ def test_a_confirmation_is_checked_again_when_it_is_executed(overtaking):
 
 async def test_an_object_whose_encoding_does_not_fit_into_memory_raises_the_alarm(monkeypatch):
     log = Log(Small)
-    for name in ("encode", "compared"):
+    for name in ("encode", "digest"):
         monkeypatch.setattr(Encoder, name, lambda *_: [None] * 2**62)
     assert log.call(1, "all") == []
     assert not log.digests()
@@ -131,7 +131,7 @@ async def test_an_object_whose_encoding_does_not_fit_into_memory_raises_the_alar
 
 async def test_a_restart_with_more_memory_ends_the_alarm_and_keeps_the_data(monkeypatch):
     log = Log(Small)
-    for name in ("encode", "compared"):
+    for name in ("encode", "digest"):
         monkeypatch.setattr(Encoder, name, lambda *_: [None] * 2**62)
     log.call(1, "add", 7)
     assert not log.digests()
