@@ -683,7 +683,7 @@ def explain_goodbye(replica: int, reason: str) -> str:
 def explain_unknown(reason: str) -> str:
     """Return the reason for refusing a client, or the upgrade step if its request was unknown."""
     if re.match(r"tag \d+ is not one of", reason):
-        return f"the request is unknown there, so that is not a replica of 0.10.0 or later. {UPGRADE_STEP}"
+        return f"it is not a replica of 0.10.0 or later, which knows this request. {UPGRADE_STEP}"
     return reason
 
 
