@@ -35,6 +35,10 @@ def read_result(run: Path, *, expected: str = EXPECTED) -> Json:
 
 def upgraded_result(stored: Mapping[str, Any]) -> Json:
     """Return today's form of a result. One that has this form already stays as it is."""
+    if isinstance(
+        check := stored.get("check"), Mapping
+    ):  # the verdict may be in a field of its own
+        stored = {**check, **stored}
     result = {**stored, "outcome": stored.get("outcome") or _outcome(stored)}
     if "findings" not in result and result["outcome"] == "failed":
         result["findings"] = [_failure(stored)]
@@ -51,7 +55,7 @@ def upgraded_result(stored: Mapping[str, Any]) -> Json:
 def _outcome(stored: Mapping[str, Any]) -> str:
     """0.1.0 stored only a verdict and a reason."""
     verdict, reason = stored.get("verdict"), stored.get("reason")
-    if verdict == "linearizable" and reason is None:
+    if verdict in ("linearizable", "valid") and reason is None:
         return "passed"
     is_stuck = str(reason).startswith("stuck")
     return "undecided" if verdict in ("undecided", None) and not is_stuck else "failed"

@@ -85,10 +85,9 @@ class _Edge(Struct):
 class _Anomaly(Struct):
     name: str
     transactions: list[_Transaction]
-    explanation: str
+    summary: str
     meaning: str | None = None
     cycle: list[_Edge] = []
-    summary: str | None = None
     reason: str = ""
 
 
@@ -197,13 +196,8 @@ def _drawing(anomaly: _Anomaly, found: int | None, width_max: int) -> Drawing:
 
 def _caption(anomaly: _Anomaly) -> list[str]:
     """Return the lines of the explanation, without what the title and the boxes show."""
-    if anomaly.summary is not None:
-        reason = anomaly.reason.split("\n") if anomaly.reason else []
-        return [anomaly.summary, *reason]
-    # 0.7.0 and earlier stored only the whole text, in which each transaction has a line.
-    text = anomaly.explanation.removeprefix(f"{anomaly.name} ({anomaly.meaning}): ")
-    summary, *rest = text.removeprefix(f"{anomaly.name}: ").split("\n")
-    return [summary, *rest[len(anomaly.transactions) :]]
+    reason = anomaly.reason.split("\n") if anomaly.reason else []
+    return [anomaly.summary, *reason]
 
 
 def _box(transaction: _Transaction, edges: list[_Edge], top: int, width_max: int) -> Box:

@@ -201,8 +201,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         tables=_stats_tables(figures, judged),
         lost_writes=lost_rows(evidence_of(judged), history, shown.origin),
         errors=[
-            (each, name_text(" ".join((each.get("label") or each["message"]).split())))
-            for each in judged.get("errors", ())
+            (each, name_text(" ".join(each["label"].split()))) for each in judged.get("errors", ())
         ],
         calls=(judged.get("calls") or {}).get("calls", ()),
         logs=_logs(shown, timeline, judged, subject),

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Final, TypeVar
 import msgspec
 
 from gong.harness.errors import InputError
-from gong.harness.files.stored_json import read_json
+from gong.harness.files.upgrade import read_description, read_result
 from gong.harness.report.assembly import ReportError, own_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.explained import read_explained
@@ -109,14 +109,14 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
     if not run_dir.is_dir():
         raise ReportError(f"{run_dir}: no such run directory")
     place = run_dir.resolve()  # `runs/latest` is a link; the page says which run it is
-    options = _read_object(run_dir / "run.json", "the options of the run")
+    options = _read_description(run_dir)
     name = (history_in(run_dir) or run_dir / HISTORY_NAMES[0]).name
     is_finished = (run_dir / "result.json").exists()
     has_begun = (run_dir / name).is_file() and (run_dir / name).stat().st_size
     history = _read_history(run_dir / name) if is_finished or has_begun else History(operations=[])
     model = _model(history, options)
     command = check_command(_from_here(place / name), model)
-    judged = _read_result(run_dir / "result.json", command) if is_finished else _UNFINISHED
+    judged = _read_result(run_dir, command) if is_finished else _UNFINISHED
     limits = _validated(options, _Description, run_dir / "run.json").options
     said = {name: value for name, value in judged.items() if name not in _SHOWN_ELSEWHERE}
     try:
@@ -150,19 +150,20 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
     return report
 
 
-def _read_result(path: Path, command: str) -> Mapping[str, Any]:
-    result = _read_object(path, f"the verdict; to check the history, run: {command}")
-    check = result.get("check")
-    judged = {**check, **result} if isinstance(check, Mapping) else result
-    _validated(judged, _Result, path)
-    return judged
-
-
-def _read_object(path: Path, what: str) -> dict[str, Any]:
+def _read_description(run: Path) -> dict[str, Any]:
     try:
-        return read_json(path, dict[str, Any], expected=what)
+        return read_description(run, expected="the options of the run")
     except InputError as error:
         raise ReportError(str(error)) from error
+
+
+def _read_result(run: Path, command: str) -> Mapping[str, Any]:
+    try:
+        result = read_result(run, expected=f"the verdict; to check the history, run: {command}")
+    except InputError as error:
+        raise ReportError(str(error)) from error
+    _validated(result, _Result, run / "result.json")
+    return result
 
 
 def _validated(content: Mapping[str, Any], kind: type[_T], path: Path) -> _T:

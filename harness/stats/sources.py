@@ -9,7 +9,8 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from gong.harness.errors import InputError
-from gong.harness.files.stored_json import read_json
+from gong.harness.files.stored_json import converted
+from gong.harness.files.upgrade import read_description, read_result
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History
@@ -94,11 +95,14 @@ def stored_run_of(history: History) -> StoredRun:
     description = file.parent / "run.json"
     if not (file.name.startswith("history.") and description.is_file()):
         return StoredRun()
-    stored = read_json(description, _Description, expected="the options of a run")
-    limits = read_json(description, _LimitsOfRun, expected="the options of a run").options
+    expected = "the options of a run"
+    content = read_description(file.parent, expected=expected)
+    stored = converted(content, _Description, path=description, expected=expected)
+    limits = converted(content, _LimitsOfRun, path=description, expected=expected).options
     result = _Result()
-    with suppress(InputError):  # a run that was killed has no result, but its history is of use
-        result = read_json(file.parent / "result.json", _Result, expected="the result of a run")
+    # A run that was killed has no result, but its history is of use.
+    with suppress(InputError, msgspec.ValidationError):
+        result = msgspec.convert(read_result(file.parent), _Result)
     context = {
         "program": result.program,
         "gong": stored.versions.get("gong"),

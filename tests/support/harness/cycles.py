@@ -28,5 +28,5 @@ def ring(keys: list) -> dict:
         }
         for n in range(count)
     ]
-    anomaly = {"name": "G2-item", "transactions": transactions, "cycle": cycle, "explanation": ""}
+    anomaly = {"name": "G2-item", "transactions": transactions, "cycle": cycle, "summary": ""}
     return {"anomalies": [anomaly, anomaly], "anomaly_counts": {"G2-item": 2}}

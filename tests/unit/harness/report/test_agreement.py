@@ -103,7 +103,8 @@ def test_the_caption_of_an_anomaly_does_not_repeat_its_title_or_its_transactions
         "name": "lost-update",
         "meaning": "lost update",
         "cycle": [],
-        "explanation": "lost-update: Both wrote.\n  1. T0: [r x]\n  2. T1: [r x]\nBoth committed.",
+        "summary": "Both wrote.",
+        "reason": "Both committed.",
     }
     (drawing,) = drawings({"anomalies": [anomaly] * 3})
     assert (drawing.title, drawing.explanation) == ("lost-update", "Both wrote.\nBoth committed.")

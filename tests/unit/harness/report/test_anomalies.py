@@ -2,6 +2,7 @@
 
 from itertools import pairwise
 
+from gong.harness.files.upgrade import upgraded_result
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import template
 from tests.support.harness.cycles import ring
@@ -39,8 +40,9 @@ def test_anomalies_without_transactions_are_not_drawn() -> None:
     assert drawings({"anomalies": [{"name": "lost", "count": 3, "explanation": ""}]}) == []
 
 
-def test_a_caption_omits_the_transactions_however_they_are_worded() -> None:
+def test_a_caption_of_an_early_release_omits_the_transactions_however_they_are_worded() -> None:
     result = ring([5, 6])
     text = "G2-item: summary\n  1. T0: [r 5 1]\n  2. T1: … [w 5 1]\nreason"
     result["anomalies"][0] |= {"cycle": [], "explanation": text}
-    assert drawings(result)[0].explanation == "summary\nreason"
+    del result["anomalies"][0]["summary"]
+    assert drawings(upgraded_result(result))[0].explanation == "summary\nreason"
