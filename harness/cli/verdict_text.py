@@ -12,7 +12,6 @@ from gong.checker import (
     Valid,
     Verdict,
 )
-from gong.checker.explain.wording.phrases import count_of
 from gong.harness.formatting.plurals import violated_keys_text
 from gong.harness.formatting.verdict_json import as_json
 from gong.history import Operation
@@ -36,7 +35,7 @@ def in_words(
 def headline(verdict: Verdict, consistency: str, seconds: float) -> str:
     """Return the first line: the verdict, and what was checked."""
     numbers = verdict.statistics
-    judged = count_of(numbers.operations, "operation")
+    judged = "1 operation" if numbers.operations == 1 else f"{numbers.operations} operations"
     if numbers.partitions > 1:
         judged += f" on {numbers.partitions} keys"
     judged += f": {numbers.ok} ok, {numbers.failed} failed, {numbers.crashed} unknown"
