@@ -18,6 +18,7 @@ from gong.checker.linearizability.engine import HistoryRefuted, Task
 from gong.checker.linearizability.shrink.explaining import current_explaining
 from gong.checker.model import defines
 from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
+from gong.checker.support.shrink_steps import Rule
 from gong.checker.verdict import NotLinearizable, Undecided, Verdict
 from gong.history import Operation
 
@@ -103,7 +104,8 @@ def _with_first_core(decision: Unshrunk, options: Options) -> NotLinearizable | 
     if found.core:
         return verdict
     is_plain = not found.window and found.rule == "search" and not defines(task.model, "overwrites")
-    if not (is_plain and options.shrink) and not (found.window and class_model(task.model)):
+    is_excerpt = bool(found.window) and found.window[0].rule is not Rule.PART
+    if not (is_plain and options.shrink) and not (is_excerpt and class_model(task.model)):
         return None
     with suppress(LimitReached, VariantError), limited(task.meter.rest()):
         whole = cut_at_culprit(_scope(task, decision.found), found, task.model)

@@ -10,7 +10,9 @@ from msgspec import structs
 from gong.checker.errors import ModelError
 from gong.checker.explain.findings import Difference, Differs, Mention, mention
 from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, State
+from gong.checker.model import ILLEGAL, Model, State
+from gong.checker.models.classes.model import class_model
+from gong.checker.models.classes.snapshots import restored
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.models.source.terms import ABSENT, ANY, field
 from gong.checker.support.distance import Distance
@@ -72,7 +74,7 @@ def difference_in_part(
     is_told = not is_entries and ANY not in values
     return structs.replace(
         differs,
-        part=_describe_part(parts, culprit.model.initial),
+        part=_describe_part(parts, culprit.model),
         possible=tuple(dict.fromkeys(words)) if is_told else (),
     )
 
@@ -95,13 +97,15 @@ def _in_order(value: State) -> tuple[float, str]:
     return value if isinstance(value, int | float) else 0, repr(value)
 
 
-def _describe_part(parts: Sequence[Part], initial: State) -> str:
-    words = "the state"
+def _describe_part(parts: Sequence[Part], model: Model) -> str:
+    words, initial, own = "the state", model.initial, class_model(model)
     for depth, part in enumerate(parts):
         owner = f" of {words}" if depth else ""
         container = f" in {words}" if depth else ""
         values = " and ".join(map(show, part.values))
         match part.kind:
+            case PartKind.FIELD if own is not None and not depth:
+                words = f"self.{[*vars(restored(own.created))][part.values[0]]}"
             case PartKind.FIELD:
                 names, number = field_names(type(initial)), part.values[0]
                 words = f"the field {names[number] if names else number}{owner}"

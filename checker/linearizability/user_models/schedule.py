@@ -93,7 +93,7 @@ _IN_TURNS: Final = (
     _InTurns(_Form.ANY, lambda s: [s.additive], share=2, waits=1),  # finder
     _InTurns(_Form.ANY, lambda s: s.greedy(), share=4, waits=2),  # finder
     _InTurns(_Form.ANY, lambda s: s.reporter()),
-    _InTurns(_Form.STEP, lambda s: s.parts(), share=4),  # prover
+    _InTurns(_Form.ANY, lambda s: s.parts(), share=4),  # prover
     _InTurns(_Form.CLASS, lambda s: s.unwrapped(), share=2, waits=1),  # finder
     _InTurns(  # prover and finder
         _Form.CLASS,

@@ -24,6 +24,8 @@ from gong.checker.linearizability.user_models.provers.by_entries import ByEntrie
 from gong.checker.linearizability.user_models.provers.few_states import proving_effects
 from gong.checker.linearizability.user_models.provers.parts import InParts
 from gong.checker.linearizability.user_models.suspicions import suspicion_of
+from gong.checker.models.classes.model import class_model
+from gong.checker.models.watching.locality import flat_attributes
 from gong.checker.support.progress import suspect
 from gong.checker.support.rewriting import is_users
 
@@ -139,7 +141,10 @@ class Searches:
 
     def parts(self) -> list[Search]:
         """Return the search of parts of the state. In an excerpt, no traced proof would be verified."""
-        is_possible = is_users(self._problem.table.model.step) and not current_meter().is_excerpt
+        table = self._problem.table
+        is_possible = not current_meter().is_excerpt and (
+            is_users(table.model.step) or flat_attributes(table.model, table.actions) is not None
+        )
         return [_Steps(self._in_parts)] if is_possible else []
 
     def unwrapped(self) -> list[Search]:
@@ -233,4 +238,5 @@ class Searches:
                     if self._stuck != searched:
                         break
             yield None
-        self._obstacle = parts.obstacle
+        if class_model(self._problem.table.model) is None:  # only a `step` is worth rewriting
+            self._obstacle = parts.obstacle

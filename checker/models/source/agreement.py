@@ -15,6 +15,7 @@ from gong.checker.errors import StepError
 from gong.checker.limits import watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+from gong.checker.models.source.flat_classes import FlatClass
 from gong.checker.models.source.projection import (
     Projection,
     Traces,
@@ -24,7 +25,6 @@ from gong.checker.models.source.projection import (
     view_of,
 )
 from gong.checker.models.source.terms import ANY
-from gong.checker.models.source.tracing import trace
 from gong.checker.values import scalars
 from gong.history import Operation
 
@@ -64,9 +64,7 @@ def disagreement(
     if (wrong := projection.first_ruled_out(walk.legal)) is not None:
         return wrong
     probes = list(walk.probes(proof))
-    for probe, paths in zip(
-        probes, trace(traces.model, [one.action for one in probes]), strict=True
-    ):
+    for probe, paths in zip(probes, traces.trace([one.action for one in probes]), strict=True):
         if successors(paths, probe.state).isdisjoint((probe.after, ANY)):
             return probe.operation
         if not successors(project(paths, views), part_of(probe.state, views)):
@@ -121,7 +119,10 @@ class _Walk:
         yield action
         compared = None
         with suppress(StepError):
-            compared = self._comparisons.step(state, action)
+            if isinstance(self._model, FlatClass):
+                compared = FailedComparison(self._model.compared(state, action)[1], UNKNOWN)
+            else:
+                compared = self._comparisons.step(state, action)
         expected = compared if isinstance(compared, FailedComparison) else ()
         for output in (*expected, UNKNOWN):
             if output is UNKNOWN or _is_result(output):

@@ -99,8 +99,7 @@ class Instrumenter(ast.NodeTransformer):
 
     def visit_Attribute(self, node: ast.Attribute) -> ast.expr:
         if not isinstance(node.ctx, ast.Load):
-            self.generic_visit(node)
-            node.value = _unfamiliar("an assignment to an attribute")
+            node.value = hook("assigned", self._owner(node))
             return node
         if node.attr.startswith("__"):  # the compiler may change such a name
             node.value = hook("concrete", self._owner(node))

@@ -7,8 +7,10 @@ from typing import Final
 
 from gong.checker.limits import current_meter, spend, watched
 from gong.checker.model import ANYWHERE, UNKNOWN, Action, Model, State, several
+from gong.checker.models.classes.model import ClassModel
 from gong.checker.models.source import terms
 from gong.checker.models.source.element_view import Elements, cut_ends
+from gong.checker.models.source.flat_classes import FlatClass
 from gong.checker.models.source.key_view import Key
 from gong.checker.models.source.terms import (
     ANY,
@@ -50,13 +52,23 @@ class Traces:
             LimitReached: see `gong.checker.limits`.
             UntraceableError: `step` has no source, or does something that is not understood.
         """
-        self.model: Final = model
         actions = [model.action(one) for one in watched(operations)]
+        self._flat = FlatClass(model, actions) if type(model) is ClassModel else None
+        self.model: Final = self._flat or model
+        """The model whose states the paths are about."""
         self.paths: Final = {
             one.index: (paths, action.output is UNKNOWN)
-            for one, action, paths in zip(operations, actions, trace(model, actions), strict=True)
+            for one, action, paths in zip(operations, actions, self.trace(actions), strict=True)
         }
         """For the index of each operation, its paths and whether its outcome is unknown."""
+
+    def trace(self, actions: Sequence[Action]) -> list[Paths]:
+        """Return the paths of any actions with the names and arguments of the operations."""
+        return trace(self.model, actions) if self._flat is None else self._flat.trace(actions)
+
+    def state_of(self, state: State) -> State:
+        """Convert a state of the user's model to one of `model`."""
+        return state if self._flat is None else self._flat.state_of(state)
 
 
 def view_of(part: Part) -> View:

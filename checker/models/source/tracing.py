@@ -10,6 +10,8 @@ of each path. A path says nothing about the states in which `step` would raise a
 order can pass through those.
 """
 
+# ruff: noqa: D102 - the hooks are documented where `instrumenting` and `symbols` call them
+
 import builtins
 import operator
 from collections.abc import Callable, Iterator, Sequence
@@ -65,7 +67,7 @@ class UntraceableError(CheckerError):
     """`step` cannot be traced. The message says what is in the way, and where."""
 
 
-class _Failed(BaseException):
+class Failed(BaseException):
     """The path ends with an exception."""
 
 
@@ -82,19 +84,23 @@ def trace(model: Model, actions: Sequence[Action]) -> list[tuple[Path, ...]]:
         raise UntraceableError("the model is nondeterministic")
     reasons = []
     for is_divided in (_is_tuple_or_record, is_record, lambda _: False):
-        tracer = _Tracer(model, is_divided)
         try:
-            return tracer.run(actions)
-        except LimitReached:
-            raise
-        except (UnsupportedConstruct, Exception) as why:
-            what = (
-                str(why)
-                if isinstance(why, UnsupportedConstruct)
-                else f"what raised {type(why).__name__}"
-            )
-            reasons.append(f"it cannot follow {what}{_place(why, model)}")
-    raise UntraceableError(reasons[0 if is_record(type(model.initial)) else -1])
+            return traced(StepTracer(model, is_divided), actions)
+        except UntraceableError as why:
+            reasons.append(why)
+    raise reasons[0 if is_record(type(model.initial)) else -1]
+
+
+def traced(tracer: "StepTracer", actions: Sequence[Action]) -> list[tuple[Path, ...]]:
+    """Run a tracer, and raise `UntraceableError` for whatever stops it."""
+    try:
+        return tracer.run(actions)
+    except LimitReached:
+        raise
+    except (UnsupportedConstruct, Exception) as why:
+        is_known = isinstance(why, UnsupportedConstruct)
+        what = str(why) if is_known else f"what raised {type(why).__name__}"
+        raise UntraceableError(f"it cannot follow {what}{_place(why, tracer.model)}") from None
 
 
 def _is_tuple_or_record(kind: type) -> bool:
@@ -114,13 +120,13 @@ def _parts(value: Data) -> list[Data]:
     return list(value) if type(value) is tuple else list((fields_of(value) or {}).values())
 
 
-class _Tracer:
+class StepTracer:
     """The runs of one model. The public methods other than `run` are the hooks of `Instrumenter`."""
 
     none: Final = None
 
-    def __init__(self, model: Model, is_divided: Callable[[type], bool]) -> None:
-        self._model, self._is_divided = model, is_divided
+    def __init__(self, model: Model, is_divided: Callable[[type], bool] = is_record) -> None:
+        self.model, self._is_divided = model, is_divided
         self._rewrite = Rewriter(Instrumenter, self)
         self.state = Symbol(self, STATE)
         self._wholes: dict[int, Term] = {}
@@ -137,7 +143,7 @@ class _Tracer:
 
     def run(self, actions: Sequence[Action]) -> list[tuple[Path, ...]]:
         """Return the paths of each action."""
-        step, initial = self._model.step, self._model.initial
+        step, initial = self.model.step, self.model.initial
         if not is_users(step) or (rewritten := self._rewrite(step)) is None:
             raise UnsupportedConstruct("a `step` whose source is missing")
         self._next_state(initial, initial)
@@ -199,7 +205,7 @@ class _Tracer:
             try:
                 if (result := run()) is not None:
                     paths.append(Path(tuple(conditions), result))
-            except _Failed:
+            except Failed:
                 continue
             finally:
                 self._branches.pop()
@@ -270,8 +276,12 @@ class _Tracer:
     def unfamiliar(self, what: str) -> NoReturn:
         raise UnsupportedConstruct(what)
 
+    def assigned(self, owner: Data) -> Data:
+        """Return the object whose attribute is about to be assigned."""
+        raise UnsupportedConstruct("an assignment to an attribute")
+
     def fail(self) -> NoReturn:
-        raise _Failed
+        raise Failed
 
     def concrete(self, value: Data) -> Data:
         return value if is_concrete(value) else self.unfamiliar("the state in this place")
@@ -397,7 +407,7 @@ class _Tracer:
         if type(value) not in (Symbol, Lazy):
             values = list(value)
             if len(values) < before + after:
-                raise _Failed
+                raise Failed
             return [
                 *values[:before],
                 values[before : len(values) - after],

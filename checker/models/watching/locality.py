@@ -2,6 +2,7 @@
 
 `keys_of` shows that each call touches only one key. `StatesShown` shows that a result determines the whole object.
 `rising_values` shows that a number in a result, such as a revision, never falls.
+`flat_attributes` shows that the methods can be traced like a `step`.
 All need methods whose every use of `self` is in plain sight, and prove nothing about any other class.
 
 Like every check of a class, they assume that the methods keep no state outside the object. They also assume that no
@@ -42,6 +43,18 @@ _PLAIN_FUNCTIONS: Final = (
     abs, all, any, bool, enumerate, int, isinstance, len, max, min, range, reversed, sorted, str,
     sum, zip, *_PLAIN_CONTAINERS,
 )  # fmt: skip
+
+_READING_FUNCTIONS: Final = (bool, len, list, max, min, sorted, sum, tuple)
+_SEQUENCE_METHODS: Final = (
+    "append",
+    "appendleft",
+    "clear",
+    "count",
+    "index",
+    "pop",
+    "popleft",
+    "remove",
+)
 
 _BY_KEY: Final = ("get", "pop", "setdefault", "add", "discard", "remove")
 _FACTORIES: Final = (None, int, str, list, set, dict, deque)
@@ -373,6 +386,62 @@ def _shown(result: ast.expr, method: _Method) -> list[ast.Attribute]:
             return []
         found.append(source)
     return found
+
+
+# Flat classes
+
+
+def flat_attributes(model: Model, actions: Iterable[Action]) -> set[str] | None:
+    """Return the attributes that can change, or None unless each starts as a scalar or as a list or deque of scalars.
+
+    Each list and deque must also keep its identity, get no second name, and be used only in ways that mean the same
+    for both types and that change it in one step.
+    """
+    if type(model) is not ClassModel:
+        return None
+    own = _Class(model, actions)
+    changing = {name: value for name, value in own.attributes.items() if not own.is_fixed(name)}
+    sequences = {name: value for name, value in changing.items() if type(value) not in _SCALARS}
+    are_apart = len(set(map(id, sequences.values()))) == len(sequences)
+    if not (are_apart and all(map(_is_flat, sequences.values())) and own.stays_plain()):
+        return None
+    methods = own.methods or {}
+    helpers = {use.attr for method in methods.values() for use in method.uses}
+    for f, method in methods.items():
+        augmented = (node.op for node in method.nodes if isinstance(node, ast.AugAssign))
+        if not all(isinstance(one, ast.Add | ast.Sub) for one in augmented):
+            return None
+        uses = (use for use in method.uses if use.attr in sequences)
+        if not all(_is_simple_use(use, method, is_helper=f in helpers) for use in uses):
+            return None
+    return set(changing)
+
+
+def _is_flat(value: Any) -> bool:  # noqa: ANN401 - any value
+    is_unbounded = type(value) in _SEQUENCES and getattr(value, "maxlen", None) is None
+    return is_unbounded and _SCALARS.issuperset(map(type, value))
+
+
+def _is_simple_use(use: ast.Attribute, method: _Method, *, is_helper: bool) -> bool:
+    outer = method.parents[use]
+    match outer, method.parents.get(outer):
+        case ast.Attribute(attr=name), ast.Call(func=called):
+            return called is outer and name in _SEQUENCE_METHODS
+        case ast.Subscript(value=owner, ctx=ast.Load()), _:
+            return owner is use
+        case ast.Call(func=ast.Name(id=name), args=[_], keywords=[]), _:
+            is_global = name not in (*method.parameters, *method.assigned)
+            return is_global and _is_among(method.globals.get(name), _READING_FUNCTIONS)
+        case ast.If(test=test) | ast.IfExp(test=test) | ast.While(test=test), _:
+            return test is use
+        case ast.Compare(ops=[ast.In() | ast.NotIn()], comparators=[container]), _:
+            return container is use
+        case ast.UnaryOp(op=ast.Not()) | ast.comprehension(), _:
+            return True
+        case ast.Return(), _:
+            return not is_helper
+        case _:
+            return False
 
 
 # Numbers that never fall

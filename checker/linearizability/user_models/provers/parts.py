@@ -2,7 +2,7 @@
 
 Operations with unknown outcome make a search hard because any set of them may have taken effect. Few of them touch any
 one part, so the search of a part is easy. The greedy search only says which parts to try. The proof rests on what
-`gong.checker.models.source` has derived from the source of `step`, and on an exhaustive search. It counts only if
+`gong.checker.models.source` has derived from the source of `step` or of a flat class, and on an exhaustive search. It counts only if
 the verifier confirms it (`gong.checker.linearizability.confirmation`).
 """
 
@@ -200,7 +200,7 @@ class InParts:
             for parts in self._parts_for(result):
                 views = [view_of(part) for part in parts]
                 if parts not in tried and not successors(
-                    project(paths, views), part_of(closest.state, views)
+                    project(paths, views), part_of(self._traces.state_of(closest.state), views)
                 ):
                     tried.add(parts)
                     yield parts
@@ -210,8 +210,8 @@ class InParts:
         paths = (path for paths, _ in self._traces.paths.values() for path in paths)
         records = []
         for place in _places_in(paths):
-            value = part_of(self._greedy.path[-1].state, map(view_of, place))
-            initial = part_of(self._problem.table.model.initial, map(view_of, place))
+            value = part_of(self._traces.state_of(self._greedy.path[-1].state), map(view_of, place))
+            initial = part_of(self._traces.model.initial, map(view_of, place))
             if place and _is_record(value, initial):
                 records.append(place)
             if isinstance(value, tuple | frozenset | str):
@@ -222,7 +222,7 @@ class InParts:
 
     def _parts_for(self, result: int) -> Iterator[Parts]:
         """Yield the parts that may have to do with a result, those with the easiest searches first."""
-        prefixes, state = self._greedy.prefixes, self._closest.state
+        prefixes, state = self._greedy.prefixes, self._traces.state_of(self._closest.state)
         paths, _ = self._traces.paths[self._problem.operations[result].index]
         places = _places_in(paths)
         arguments = scalars(prefixes.actions[result].value)
