@@ -48,8 +48,11 @@ OPERATIONS_MAX: Final = 50_000
 """The number of operations to examine. A recorder's mistakes appear early, and lint must be fast.
 """
 
+_OF_PASS_MAX: Final = 5_000
+"""The same for a pass, which has nothing to explain, and would otherwise take twice as long."""
+
 _RESULTS_MAX: Final = 5_000
-"""The same for the results of updates, which every pass examines."""
+"""The same for the results of updates."""
 
 _ENOUGH_SUCCESSES: Final = 100
 _ENOUGH_SHARE: Final = 0.1
@@ -90,7 +93,7 @@ def lint(
     """Return remarks about a history that is to be checked against `model`, one line each.
 
     They begin with the doubts about `verdict`, which `check` has already taken into account. Most
-    others examine only the first `OPERATIONS_MAX` operations, and report only what those prove.
+    others examine only the first `OPERATIONS_MAX` operations, or fewer for a pass, and report only what those prove.
 
     Raises:
         OperationError: an event could be either an annotation or an operation, as in `check`.
@@ -131,7 +134,8 @@ def hints_about(history: History, model: Model, verdict: Verdict | None) -> list
     found += filter(None, [mixed_clocks(history) if history.has_times else None])
     if isinstance(model, GuaranteeModel):  # the other hints concern the search for an order
         return [*found, *_failed_timeouts(history, verdict)]
-    operations, horizon = _beginning(history)
+    most = _OF_PASS_MAX if isinstance(verdict, Linearizable) else OPERATIONS_MAX
+    operations, horizon = _beginning(history, most)
     annotators = annotators_in(history, model)
     operations = [operation for operation in operations if operation.process not in annotators]
     found += _numbers_as_text("process", "client", {operation.process for operation in operations})
@@ -182,17 +186,17 @@ def _failed_timeouts(history: History, verdict: Verdict | None) -> Iterator[str]
         yield from timeout_warnings(history, verdict.counterexample)
 
 
-def _beginning(history: History) -> tuple[list[Operation], int | None]:
+def _beginning(history: History, most: int) -> tuple[list[Operation], int | None]:
     """Return the operations to examine, and the earliest call among the others, if any."""
     everything = history.operations
     columns = history.columns
-    if len(everything) <= OPERATIONS_MAX:
+    if len(everything) <= most:
         return list(everything), None
     if columns is None:
-        rest = everything[OPERATIONS_MAX:]
-        return list(everything[:OPERATIONS_MAX]), min(operation.call for operation in rest)
+        rest = everything[most:]
+        return list(everything[:most]), min(operation.call for operation in rest)
     calls, _ = columns.ranks
-    return list(columns.operations(0, OPERATIONS_MAX)), min(calls[OPERATIONS_MAX:])
+    return list(columns.operations(0, most)), min(calls[most:])
 
 
 def _annotator(process: int | str, first: Operation, model: Model) -> str:

@@ -1,7 +1,7 @@
 """Compute ranks, the order of all calls and returns, for operations that only have times."""
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -20,16 +20,14 @@ def ranks_of(
     At equal times a call comes before a return, so that operations which merely touch overlap.
     Other ties keep the given order.
     """
-    points = [(call, False, index) for index, (call, _) in enumerate(times)]
-    points += [(end, True, index) for index, (_, end) in enumerate(times) if end is not None]
-    points.sort()
-    calls, returns = [0] * len(times), list[int | None]([None] * len(times))
-    for rank, (_, is_return, index) in enumerate(points):
-        if is_return:
-            returns[index] = rank
-        else:
-            calls[index] = rank
-    return calls, returns
+    count = len(times)
+    points = [call for call, _ in times] + [end for _, end in times]
+    known = [place for place, time in enumerate(points) if time is not None]
+    ranks: list[Any] = [None] * len(points)
+    # The sort is stable, and the calls come first.
+    for rank, place in enumerate(sorted(known, key=points.__getitem__)):  # type: ignore[arg-type]
+        ranks[place] = rank
+    return ranks[:count], ranks[count:]
 
 
 def with_distinct_ranks(operations: list[Operation]) -> list[Operation]:
@@ -39,10 +37,9 @@ def with_distinct_ranks(operations: list[Operation]) -> list[Operation]:
     return, so such operations are renumbered, which keeps their order. Otherwise the list itself is
     returned.
     """
-    ranks = {operation.call for operation in operations}
-    ranks.update(operation.return_ for operation in operations if operation.return_ is not None)
-    returned = sum(operation.return_ is not None for operation in operations)
-    if len(ranks) == len(operations) + returned and _are_small(ranks, len(operations)):
+    ranks = [operation.call for operation in operations]
+    ranks += [operation.return_ for operation in operations if operation.return_ is not None]
+    if _are_small(ranks, len(operations)) and len(set(ranks)) == len(ranks):
         return operations
     calls, returns = ranks_of([(operation.call, operation.return_) for operation in operations])
     return [
@@ -51,6 +48,6 @@ def with_distinct_ranks(operations: list[Operation]) -> list[Operation]:
     ]
 
 
-def _are_small(ranks: set[int], operations: int) -> bool:
+def _are_small(ranks: list[int], operations: int) -> bool:
     end = _RANKS_PER_OPERATION * operations + _RANKS_EXTRA
-    return all(type(rank) is int and 0 <= rank < end for rank in ranks)
+    return not ranks or ({*map(type, ranks)} == {int} and min(ranks) >= 0 and max(ranks) < end)

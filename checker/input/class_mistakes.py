@@ -21,6 +21,7 @@ from gong.checker.models.classes.model import ClassModel, class_model, is_match
 from gong.checker.models.classes.orders import Ascending, Descending
 from gong.checker.models.classes.results import Raised, readable
 from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
+from gong.checker.models.watching.locality import only_read
 from gong.checker.models.watching.purity import changes_nothing
 from gong.checker.values import Value, show, token
 from gong.history import Operation
@@ -117,7 +118,8 @@ def reject_false_marks(operations: Sequence[Operation], own: ClassModel) -> None
         ModelError: such a call changes the object.
     """
     actions = [own.action(one) for one in watched(operations)]
-    if not any(action.output is UNKNOWN and own.is_observer(action) for action in actions):
+    doubted = {one.f for one in actions if one.output is UNKNOWN and own.is_observer(one)}
+    if not doubted or only_read(own, doubted, actions):
         return
     value = restored(own.created)
     reads: dict[Hashable, Action] = {}

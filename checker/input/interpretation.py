@@ -11,7 +11,8 @@ import re
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from functools import lru_cache
-from typing import overload
+from typing import Final, overload
+from weakref import WeakKeyDictionary
 
 from msgspec.structs import replace
 
@@ -24,6 +25,9 @@ from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns, OperationsView
 from gong.history.files.columnar import columns_of
 from gong.history.operation import TAKES, reports_empty
+
+_WITHOUT_SWAPS: Final = WeakKeyDictionary[Columns, tuple[list[Operation], Columns | None]]()
+"""Each stage after a verdict interprets the history again, and this conversion takes longer than the check."""
 
 
 @lru_cache(maxsize=1024)
@@ -127,12 +131,18 @@ def _without_swaps(history: History | Sequence[Operation]) -> History | Sequence
     operations = history.operations if isinstance(history, History) else history
     if not any(operation.f in SWAPS for operation in watched(operations)):
         return history
-    converted = [as_register_operation(operation) for operation in watched(operations)]
     if not isinstance(history, History):
-        return converted
-    unmarked = [replace(o, value=[*o.value]) if type(o.value) is Swapped else o for o in converted]
-    columns = None if history.columns is None else columns_of(unmarked, is_over)
-    return dataclasses.replace(history, operations=converted, columns=columns)
+        return [as_register_operation(operation) for operation in watched(operations)]
+    source = operations.columns if isinstance(operations, OperationsView) else None
+    if source is None or (found := _WITHOUT_SWAPS.get(source)) is None:
+        converted = [as_register_operation(operation) for operation in watched(operations)]
+        unmarked = [
+            replace(o, value=[*o.value]) if type(o.value) is Swapped else o for o in converted
+        ]
+        found = converted, None if history.columns is None else columns_of(unmarked, is_over)
+        if source is not None and found[1] is not None:
+            _WITHOUT_SWAPS[source] = found
+    return dataclasses.replace(history, operations=found[0], columns=found[1])
 
 
 def _renamed(

@@ -12,8 +12,10 @@ Two kinds of operation cannot affect the verdict and are omitted:
   leaves a linearization.
 """
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Iterable
+from functools import partial
+from operator import itemgetter
 
 from msgspec import Struct
 
@@ -58,8 +60,8 @@ def prepare(part: list[Operation], model: Model) -> Problem:
             live.append((operation.return_, operation.call, operation, kind))
         elif not classes.observers[kind]:
             crashed.append((operation.call, operation, kind))
-    live.sort(key=lambda entry: entry[0])
-    crashed.sort(key=lambda entry: entry[0])
+    live.sort(key=itemgetter(0))
+    crashed.sort(key=itemgetter(0))
     kinds = [entry[3] for entry in live] + [entry[2] for entry in crashed]
     arrivals, crashed_before = _between_returns(
         [(call, return_) for return_, call, _, _ in live], [call for call, _, _ in crashed]
@@ -116,20 +118,13 @@ def _between_returns(
     live: list[tuple[int, int]], crashed_calls: list[int]
 ) -> tuple[list[list[int]], list[int]]:
     """Compute `arrivals` and `crashed_before` of a `Problem`. Both arguments must be sorted."""
-    calls = sorted((call, number) for number, (call, _) in enumerate(watched(live)))
-    arrivals: list[list[int]] = []
-    crashed_before: list[int] = []
-    position = crashed = 0
-    for _, return_ in watched(live):
-        came: list[int] = []
-        while position < len(calls) and calls[position][0] < return_:
-            came.append(calls[position][1])
-            position += 1
-        while crashed < len(crashed_calls) and crashed_calls[crashed] < return_:
-            crashed += 1
-        arrivals.append(came)
-        crashed_before.append(crashed)
-    return arrivals, crashed_before
+    returns = [return_ for _, return_ in live]
+    calls = [call for call, _ in live]
+    arrivals: list[list[int]] = [[] for _ in live]
+    for number in watched(sorted(range(len(live)), key=calls.__getitem__)):
+        if (event := bisect_right(returns, calls[number])) < len(live):
+            arrivals[event].append(number)
+    return arrivals, [*map(partial(bisect_left, crashed_calls), returns)]
 
 
 class _Classes:
@@ -157,15 +152,14 @@ class _Classes:
 
     def _validate(self, operation: Operation, action: Action) -> None:
         model = self._model
-        where = f"operation {operation.index}"
-        if operation.line is not None:
-            where = positions.place(operation.line)
         if model.operations and action.f not in model.operations:
             expected = ", ".join(model.operations)
-            raise OperationError(
-                f"{where}: the model {model.name} has no operation {action.f!r}; expected "
-                f"{expected}"
+            problem: str | None = (
+                f"the model {model.name} has no operation {action.f!r}; expected {expected}"
             )
-        problem = model.problem(action)
+        else:
+            problem = model.problem(action)
         if problem is not None:
+            line = operation.line
+            where = f"operation {operation.index}" if line is None else positions.place(line)
             raise OperationError(f"{where}: {problem}")

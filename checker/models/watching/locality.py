@@ -158,8 +158,8 @@ class _Class:
     def argument(self, action: Action, name: str) -> Any:  # noqa: ANN401 - any value
         """Return what an action passes to a parameter, or None."""
         assert self.methods is not None
-        given, named = self.model.arguments_of(action)
         position = self.methods[action.f].parameters.index(name)
+        given, named = self.model.arguments_of(action)
         return given[position] if position < len(given) else named.get(name)
 
     def is_fixed(self, name: str) -> bool:
@@ -182,6 +182,11 @@ class _Class:
             for one in watched(self.actions)
         )
         return _are_plain(changing) and _are_plain(arguments)
+
+    def only_read(self, names: Iterable[str]) -> bool:
+        """Only in a plain object does `changes_nothing` know all classes whose special methods can run."""
+        kind, constants = self.model.kind, self.model.created.constants
+        return all(changes_nothing(kind, f, constants) for f in names) and self.stays_plain()
 
 
 def _is_idle(model: Model, action: Action) -> bool:
@@ -242,9 +247,12 @@ def keys_of(model: Model, actions: Iterable[Action]) -> list[Key | None] | None:
         keys.append(key if type(key) in (int, str) else None)  # 1.0 and True would be the key 1
     pairs = zip(actions, keys, strict=True)
     others = {one.f for one, key in pairs if key is None and not _is_idle(model, one)}
-    # Only in a plain object does `changes_nothing` know all classes whose special methods can run.
-    are_reads = all(changes_nothing(model.kind, f, model.created.constants) for f in others)
-    return keys if not others or (are_reads and own.stays_plain()) else None
+    return keys if not others or own.only_read(others) else None
+
+
+def only_read(model: ClassModel, names: Iterable[str], actions: Iterable[Action]) -> bool:
+    """Whether the methods with these names provably change no object that the actions can lead to."""
+    return _Class(model, actions).only_read(names)
 
 
 def _separate_containers(own: _Class) -> list[str]:

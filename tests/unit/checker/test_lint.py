@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import pytest
 from msgspec.structs import replace
 
-from gong.checker import Action, Model, State, find_model, lint
+from gong.checker import Action, Model, State, check, find_model, lint
 from gong.history import Operation, Outcome, record
 from gong.history.columns import Columns, OperationsView
 from gong.history.formats import operations as finished
@@ -312,3 +312,13 @@ def test_times_of_two_clocks_are_named() -> None:
         "times come from two different clocks (operation 0 and operation 1 are years apart)"
     )
     assert not warnings(write, read)
+
+
+def test_a_pass_is_examined_less_far_than_a_violation(monkeypatch):
+    monkeypatch.setattr(importlib.import_module("gong.checker.lint"), "_OF_PASS_MAX", 2)
+    times = [(0, 1), (2, 3), (4, 7), (5, 6)]
+    reads = [operation(n, "read", call=call, return_=end) for n, (call, end) in enumerate(times)]
+    history = [replace(each, process=0) for each in reads]
+    model = REGISTER
+    assert any("in flight at once" in line for line in lint(history, model))
+    assert not lint(history, model, check(history, model))
