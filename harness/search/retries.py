@@ -10,7 +10,7 @@ from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
 from gong.harness.run.result import FindingKind, Found, RunResult
 from gong.harness.search.replacements import Replacements
-from gong.harness.search.scenario import Attempt, Scenario, reached_by
+from gong.harness.search.scenario import Attempt, Scenario, job_with_same_kinds, reached_by
 
 REACHED_MIN: Final = 4
 """A fix is verified when this many runs have passed and reached each step. One of them has the old
@@ -67,6 +67,10 @@ class Retry:
         self.started += 1
         if self.first and not number:  # it takes the place of the attempt with the old seed
             return self.first
+        # A search with stored failures has new runs of its own.
+        is_wide = self.named and number > REACHED_MIN and number % 4 == 1
+        if is_wide and (job := job_with_same_kinds(self.scenario, usual)):
+            return job
         skipped = self._obstacles - self._seen if number // 2 % 2 else ()
         attempt = Attempt(self.replaced.aimed(self.scenario).without(skipped), number)
         return attempt.job(usual)

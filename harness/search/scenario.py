@@ -13,8 +13,10 @@ from msgspec import Struct, structs
 from gong.harness.cluster.disk.tripwire import operations_at
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.errors import InputError
+from gong.harness.faults.drills.storm import KINDS as STORM_KINDS
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
-from gong.harness.planning.options import partial_options
+from gong.harness.planning.memory import Assignment, Experience
+from gong.harness.planning.options import OPTIONS, partial_options
 from gong.harness.run.checks.evidence import FINAL_READS, operation_check
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
@@ -36,6 +38,8 @@ _SKIP_MAX: Final = 8
 """Few servers make more file operations for one write."""
 _LATE_S: Final = 0.05
 """The times of a fault in the result and in the history may differ by this much."""
+_OF_ONE_RUN: Final = frozenset({"seed", "time_limit_s", "clients", "keys", "rate", "overlap"})
+"""A search chooses these options for each run, to suit its faults."""
 _OF_A_COMMAND: Final = "failed command "
 
 
@@ -147,6 +151,27 @@ class Attempt:
         return replace(
             usual, options=options, plan=steps, changes=changes, lists_skipped_faults=False
         )
+
+
+def job_with_same_kinds(scenario: Scenario, usual: Job) -> Job | None:
+    """Return a run of a search with only the kinds of fault of a scenario, as a storm if it may be one.
+
+    A bug in a failover may need luck, which the few failovers of its own steps seldom have again. Steps
+    that wait for an event need no luck. If no search has made the run, its faults may not overlap.
+    """
+    stored, kinds = scenario.options, dict.fromkeys(each.kind for each in scenario.steps)
+    is_plain = {*kinds} <= {*STORM_KINDS} and not any(each.at for each in scenario.steps)
+    if not (scenario.failovers and is_plain and stored.get("vary")):
+        return None
+    kept = {
+        name: tuple(value) if isinstance(value, list) else value
+        for name, value in stored.items()
+        if name in (OPTIONS.keys() - _OF_ONE_RUN) | {"workload_file", "fault_files"}
+    }
+    kept["nemesis"] = (*kinds, *(each for each in stored["nemesis"] if each.startswith("-")))
+    experience = Experience(assignment=Assignment(recipe="storm"))
+    options = usual.options | partial_options(kept)
+    return replace(usual, options=options, experience=experience, lists_skipped_faults=False)
 
 
 def _at_leader(entry: PlannedFault) -> PlannedFault:

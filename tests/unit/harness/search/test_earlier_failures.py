@@ -379,3 +379,21 @@ def test_the_check_of_a_failed_restart_does_not_wait_for_the_time_limit(tmp_path
     run.write_result(RunResult.of(failed() | fields | {"seconds": 4.0, "faults": {"kill": 1}}))
     job = Retry(Path(), scenario_of(run.path, {})).next_job(Job(options={"seed": 1}))
     assert (len(job.plan), job.changes.load_s) == (1, 9)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("vary", "storms"), [(True, [5, 9]), (False, [])])
+def test_the_check_of_a_failover_also_has_storms_of_its_kinds(tmp_path, vary, storms):
+    kinds = ("kill-leader", "partition-leader")
+    given = {"system": "gong", "vary": vary, "nemesis": kinds, "seed": 1, "out": tmp_path}
+    run = RunDirectory.create(prepare_job(Job(options=given)).options)
+    run.write_result(RunResult.of(failed()))
+    steps = tuple(PlannedFault(kind=k, start_s=1, length_s=1, target="leader") for k in kinds)
+    scenario = msgspec.structs.replace(scenario_of(run.path, {}), steps=steps, failovers=kinds)
+    retry = Retry(run.path, scenario, named={"system": "gong"})
+    jobs = [retry.next_job(Job(options={"seed": 2})) for _ in range(10)]
+    assert [number for number, job in enumerate(jobs) if job.plan is None] == storms
+    for number in storms:
+        prepared = prepare_job(jobs[number])
+        assert {each.kind for each in prepared.plan} == {"storm"}
+        assert {*prepared.options.handover.storm_kinds} == {*kinds}
