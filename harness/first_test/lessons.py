@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Literal
 
+from gong.harness.first_test.probe import Exchange
 from gong.harness.first_test.refusals import Refusals
 from gong.harness.first_test.roles import Roles
 
@@ -22,6 +23,9 @@ class Lessons:
     cas_creates_keys: bool = False
     """Whether an empty `{old}` stands for an absent key."""
     refusals: Refusals = field(default_factory=Refusals)
+    misses: list[Exchange] = field(default_factory=list)
+    """The reads of existing keys whose replies may be refusals, or may say that a node lacks the key."""
+    absent_replies: list[str] = field(default_factory=list)
     attributes: dict[str, object]
     """The attributes of the client that differ from their defaults."""
     value_bytes_max: int | None = None

@@ -134,14 +134,23 @@ class Probe:
             if found := [each for each in reads if each.has_value]:
                 self.was_late = not any(each.has_value for each in reads[-len(latest) :])
                 return found[-1]
-            self.cluster.check_alive()
-            if self.cluster.unexpected_ends:
-                raise TrialFailed(self.cluster.unexpected_ends[0])
+            self.require_alive()
         node = next((each.node for each in writes if each.reply is None), self.nodes[0])
         raise TrialFailed(
             f"No write could be read back within {within_s:.0f} s. {self._advice(writes)}\n"
             f"The log of {node.name}: {self.cluster.last_words(node.number)}"
         )
+
+    def require_alive(self) -> None:
+        """Raise TrialFailed if a node has ended by itself."""
+        self.cluster.check_alive()
+        if self.cluster.unexpected_ends:
+            raise TrialFailed(self.cluster.unexpected_ends[0])
+
+    @property
+    def failover_s(self) -> float:
+        """The time in which the other nodes should have replaced a leader."""
+        return 2 * self.election_s + self.candidacy_s
 
     def _advice(self, writes: Sequence[Exchange]) -> str:
         if not replies_of(writes):

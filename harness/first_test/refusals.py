@@ -117,6 +117,20 @@ async def provoke_refusals(
     return refusals
 
 
+async def reads_of_deposed(probe: Probe, found: Exchange, failover_s: float) -> list[Exchange]:
+    """Replace the node that has served this read, and return its replies that then lack the value.
+
+    The node has the key, so these replies do not mean that its own copy lacks it.
+    """
+    node, reads = found.served_by, []
+    probe.cluster.pause(node.number)
+    await trio.sleep(failover_s)
+    probe.cluster.resume(node.number)
+    for pause_s in PAUSE_S, probe.candidacy_s:  # it learns of its successor only after a while
+        reads += await probe.read_back(node, [found], pause_s)
+    return [each for each in reads if not each.has_value]
+
+
 def _kill(probe: Probe, nodes: Sequence[Node]) -> None:
     for node in nodes:
         if probe.cluster.is_up(node.number):

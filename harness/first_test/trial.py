@@ -35,7 +35,7 @@ from gong.harness.first_test.probe import (
     new_key,
     replies_of,
 )
-from gong.harness.first_test.refusals import provoke_refusals
+from gong.harness.first_test.refusals import provoke_refusals, reads_of_deposed
 from gong.harness.first_test.requests import CLIENTS, Requests
 from gong.harness.first_test.roles import find_roles, may_log_roles, term_in
 from gong.harness.workloads.write_once import VALUE_BYTES
@@ -57,8 +57,8 @@ _APPLIED_LATE: Final = (
     "write."
 )
 _IGNORED: Final = (
-    "--put must also replace a value. If the server ignores repeated request IDs, use {nonce} "
-    "for them."
+    "--put must also replace a value, and reply only once it has done so. If the server ignores "
+    "repeated request IDs, use {nonce} for them."
 )
 _STOPPED: Final = (
     "No node replied to the last reads, so the cluster has hung or is overloaded. Each request has "
@@ -90,6 +90,9 @@ class Trial:
             finally:
                 self.shown = probe.shown
         try:
+            if lessons.misses:
+                announce("Reading from a deposed leader …")
+                await self._learn_refused(lessons)
             if self._requests.has_integer_values:
                 lessons.value_bytes_max = 0
             else:
@@ -104,6 +107,7 @@ class Trial:
                 await self._learn_roles(lessons)
         except (StartError, TrialFailed) as error:
             lessons.notes.append(f"A second cluster did not serve, unlike the first: {error}")
+        lessons.notes += map(_about_miss, lessons.misses[:1])
         return lessons
 
     @asynccontextmanager
@@ -114,6 +118,17 @@ class Trial:
             ) as cluster:
                 await cluster.start_all()
                 yield Probe(cluster, self._requests, self._directory)
+
+    async def _learn_refused(self, lessons: Lessons) -> None:
+        async with self._new_cluster() as probe:
+            first = await probe.begin(ELECTION_S)
+            reads = await reads_of_deposed(probe, first, min(probe.failover_s, ELECTION_S))
+        # A server that has lost the key replies as for an absent one, which must stay a result.
+        absent = pattern_of(lessons.absent_replies) if lessons.absent_replies else None
+        proven = _pattern_for([each for each in reads if not matching(absent, [each])])
+        refused = matching(proven, lessons.misses)
+        lessons.misses = [each for each in lessons.misses if each not in refused]
+        lessons.refused = "|".join(filter(None, (lessons.refused, _pattern_for(refused)))) or None
 
     async def _learn_length(self, lessons: Lessons) -> None:
         """Try long values. A run would do so too, but one that is too long may wedge its cluster."""
@@ -144,7 +159,7 @@ class Trial:
             lessons.roles = await find_roles(
                 probe.cluster,
                 leader=served[lessons.leader_serves],
-                failover_s=min(2 * probe.election_s + probe.candidacy_s, ELECTION_S),
+                failover_s=min(probe.failover_s, ELECTION_S),
             )
 
 
@@ -178,6 +193,7 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     acknowledged = [each for each in writes if each.value in values and probe.may_be_ok(each)]
     probe.shown = [*_one_per_node(created), *_one_per_node(reads or first_reads)]
     if not any(each in acknowledged for each in updated):
+        probe.require_alive()
         advice = _APPLIED_LATE if probe.was_late else _IGNORED
         if not any(map(probe.may_be_ok, writes)):
             advice = "None was acknowledged, so the cluster may have lost its leader, or hung."
@@ -209,7 +225,8 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     )
     if len(probe.nodes) > 1 and 1 in (len(writers), len(readers)):
         lessons.leader_serves = "writes" if len(writers) == 1 else "reads"
-    _learn_absent(lessons, absent=replies_of([*absent, *changes.reads_of_deleted]), reads=reads)
+    lessons.absent_replies = replies_of([*absent, *changes.reads_of_deleted])
+    _learn_absent(lessons, reads)
     _learn_misses(lessons, reads, lost)
     changes.teach(probe, lessons)
     if not refusals.has_one_from_a_server:
@@ -271,12 +288,12 @@ def _only_leader(probe: Probe, pattern: str, writers: Sequence[Node]) -> Node:
     return leaders[0]
 
 
-def _learn_absent(lessons: Lessons, *, absent: Sequence[str], reads: Sequence[Exchange]) -> None:
+def _learn_absent(lessons: Lessons, reads: Sequence[Exchange]) -> None:
     """Keep the replies for an absent key, unless a node shows that they can also be refusals.
 
     `reads` are those of keys that exist, in the whole cluster.
     """
-    refusals = lessons.refusals
+    absent, refusals = lessons.absent_replies, lessons.refusals
     if absent and not any(map(may_be_any_error, absent)):
         pattern = pattern_of(absent, refusals=replies_of([*reads, *refusals.reads]))
         stale, alone = matching(pattern, reads), matching(pattern, refusals.reads)
@@ -315,13 +332,16 @@ def _learn_misses(lessons: Lessons, reads: Sequence[Exchange], lost: Sequence[Ex
     proven = matching(_pattern_for(lessons.refusals.writes), others)
     refused = [each for each in others if each in proven or is_refusal(each.reply or "")]
     lessons.refused = _pattern_for(refused)
-    if doubtful := [each for each in others if each not in refused]:
-        lessons.notes.append(
-            f"{doubtful[0].served_by.name} replied `{doubtful[0].reply}` for a key that exists. "
-            "No write was refused with that reply, so gong cannot tell a refusal from a stale "
-            "read, and a run is undecided. If the reply means that the node lacks the key, let "
-            "ABSENT match it. If it is a refusal, let `get` raise OSError for it."
-        )
+    lessons.misses = [each for each in others if each not in refused]
+
+
+def _about_miss(read: Exchange) -> str:
+    return (
+        f"{read.served_by.name} replied `{read.reply}` for a key that exists. No write was refused "
+        "with that reply, so gong cannot tell a refusal from a stale read, and a run is undecided. "
+        "If the reply means that the node lacks the key, let ABSENT match it. If it is a refusal, "
+        "let `get` raise OSError for it."
+    )
 
 
 def _pattern_for(exchanges: Sequence[Exchange]) -> str | None:

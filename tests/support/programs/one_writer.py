@@ -1,6 +1,7 @@
 """A store with a leader, for `gong init`.
 
-It is correct unless its style is "late", "lagging", "corrupt", "one-term", "fragile" or "stale…".
+It is correct unless its style is "late", "lagging", "corrupt", "one-term", "fragile", "crashes" or
+"stale…".
 The nodes share a directory in place of a replicated log, and the one that holds its lock leads.
 """
 
@@ -8,6 +9,7 @@ import argparse
 import fcntl
 import itertools
 import json
+import os
 import socketserver
 import sys
 import threading  # noqa: TID251 - this is not a Trio program
@@ -115,6 +117,7 @@ class Http(BaseHTTPRequestHandler):
         if not leads.is_set() and not (OPTIONS.style == "forwards-writes" and body):
             has_followed.set()
             misses = {"stale": "no such key", "stale-copy": "not in this copy"}
+            misses["elects-reader"] = "ask another node"
             if OPTIONS.style in misses and not body:
                 return 404, misses[OPTIONS.style]
             refusals = {"json": (307, ""), "vague": (404, "no such key"), "mute": (200, "OK")}
@@ -157,6 +160,8 @@ class Http(BaseHTTPRequestHandler):
             return 413, "too long"
         if OPTIONS.style == "once" and body and next(INDICES) > 1:
             return 503, "no quorum"
+        if OPTIONS.style == "crashes" and body and next(INDICES) > 1:
+            os._exit(3)
         if OPTIONS.style == "silent" and body:
             raise ConnectionError
         value = access(key, body)

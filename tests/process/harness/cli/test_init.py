@@ -147,6 +147,12 @@ def test_a_server_that_elects_may_log_only_its_wins(init, monkeypatch):
     assert result["leader_changes"]
 
 
+def test_a_reply_that_a_deposed_leader_gives_is_a_refusal(init, monkeypatch):
+    monkeypatch.setattr(Probe, "candidacy_s", 2)
+    assert "cannot tell a refusal" not in init("elects-reader", *HTTP)
+    assert 'REFUSED = r"404 ask another node"' in Path("t.py").read_text()
+
+
 def test_the_only_node_that_serves_reads_leads(init):
     init("forwards-writes", *HTTP)
     assert 'REFUSED = r"503 not the leader"' in Path("t.py").read_text()
@@ -281,6 +287,7 @@ def test_a_refusal_that_only_a_candidate_gives_is_not_taken_for_an_absent_key(
         ("late", "until it has applied"),
         ("once", "None was acknowledged"),
         ("hangs", "has hung"),
+        ("crashes", "exited unexpectedly"),
     ],
 )
 def test_the_advice_says_why_later_writes_were_not_read_back(init, style, advice):
