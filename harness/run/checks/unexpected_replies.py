@@ -49,7 +49,7 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
     if read := _usual_miss(unchecked, served, refusals):
         text = (
             "a node often gave reads a reply that no write got, so it may be no refusal, and hide "
-            f"stale reads\n    {read.node} replied {str(read.error).removeprefix(_PREFIX)!r:.100} "
+            f"stale reads\n    {read.node or 'It'} replied {str(read.error).removeprefix(_PREFIX)!r:.100} "
             f"(line {read.line}).\n    If that means an absent key, let ABSENT match it. If it is "
             "a refusal, raise OSError for it in `get`."
         )
