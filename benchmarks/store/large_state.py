@@ -93,6 +93,14 @@ class Measurement:
             system.kill(NEAR)
             await self._add_far()
 
+    async def run_catch_up(self) -> None:
+        """Only fill the cluster, and add an empty member without any load."""
+        await self._start_founders()
+        await self._fill()
+        if isinstance(self._system, Gong):
+            self._system.configure(range(1, NEAR + 1))
+        await self._add(NEAR, "Adding a member to an idle cluster: time, s")
+
     async def _schedule_snapshots(self, system: Gong) -> dict[int, int]:
         """Make a snapshot due after a little more load. Return each replica's count with it."""
         statuses = [await system.status(member) for member in FOUNDERS]
@@ -218,6 +226,7 @@ def main() -> None:
     )
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--system", action="append", choices=["gong", "etcd"])
+    parser.add_argument("--catch-up", action="store_true", help="only fill, and add a member")
     parser.add_argument("--directory", type=Path, help="where the data is kept during the run")
     options = parser.parse_args()
     print(f"load average {os.getloadavg()[0]:.1f}, {os.cpu_count()} processors")
@@ -227,7 +236,7 @@ def main() -> None:
             system = Gong(Path(directory)) if name == "gong" else Etcd(Path(directory))
             with closing(system):
                 measurement = Measurement(system, options.keys)
-                trio.run(measurement.run)
+                trio.run(measurement.run_catch_up if options.catch_up else measurement.run)
         columns[name] = measurement.figures
     print(f"| {options.keys:,} keys | {' | '.join(columns)} |\n|---|{'---:|' * len(columns)}")
     for row in dict.fromkeys(row for figures in columns.values() for row in figures):

@@ -69,7 +69,14 @@ class Cluster:
     def start(self, me: int) -> None:
         """Start a member in its own session, because Linux shares CPU time by session."""
         module = ["-m", "benchmarks.store.replicated_member"]
-        command = [sys.executable, *module, self._system, str(me), self._data, *self._addresses]
+        command = [
+            sys.executable,
+            *module,
+            self._system,
+            str(me),
+            str(self._data),
+            *self._addresses,
+        ]
         self.members[me] = subprocess.Popen(  # noqa: S603 - ours
             command,
             stdin=subprocess.PIPE,
