@@ -11,6 +11,7 @@ from contextlib import suppress
 from datetime import date
 from decimal import Decimal
 from enum import Enum
+from functools import cached_property, lru_cache
 from itertools import chain, islice, repeat
 from numbers import Number
 from typing import Final
@@ -45,6 +46,8 @@ _COLLECTIONS: Final = (list, tuple, set, frozenset)
 _SHOWN_DEPTH_MAX: Final = 4
 """Deeper parts of a state are not shown. That also ends a cycle of references."""
 
+_plain: Final = lru_cache(maxsize=1024)(plain)
+
 
 class Raised(Struct, frozen=True):
     """The result of a method that has refused a call with an exception."""
@@ -58,6 +61,13 @@ class Raised(Struct, frozen=True):
 
 class Response(dict[str, Value]):
     """The whole response of a Go or Rust test. A method need not return the fields that are unset."""
+
+    @cached_property
+    def set_fields(self) -> dict[str, Value] | None:
+        """The fields that are set, by their `plain` names, or None if two fields have the same one."""
+        if len(names := [*map(_plain, self)]) > len(set(names)):
+            return None
+        return {n: item for n, item in zip(names, self.values(), strict=True) if not is_zero(item)}
 
 
 class Acknowledgement(Wrapped):
@@ -117,6 +127,8 @@ def plain_match(result: Value, like: Value) -> bool | None:
         if recorded in _EXACT:
             return kind is recorded and result == like
         return False if recorded in (list, dict) else None
+    if kind is dict and recorded is Response:
+        return _fields_match(result, like.set_fields)
     if kind is dict and recorded is dict:
         keys = set(map(type, result))
         if keys == {int}:
@@ -125,6 +137,23 @@ def plain_match(result: Value, like: Value) -> bool | None:
             return None
         return _items_match(list(result.values()), [like[name] for name in result])
     return _items_match(result, like) if kind in (list, tuple) and recorded is list else None
+
+
+def _fields_match(result: dict[Value, Value], expected: dict[str, Value] | None) -> bool | None:
+    if expected is None or not all(type(name) is str for name in result):
+        return None
+    fields = dict(zip(map(_plain, result), result.values(), strict=True))
+    if len(fields) < len(result):
+        return None
+    for name, item in fields.items():
+        if name in expected:
+            if not (found := plain_match(item, expected[name])):
+                return found
+        elif type(item) not in (*_EXACT, list):
+            return None
+        elif item:
+            return False
+    return expected.keys() <= fields.keys()
 
 
 def _items_match(result: Sequence[Value], like: list[Value]) -> bool | None:
