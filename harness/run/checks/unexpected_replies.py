@@ -47,11 +47,12 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
     knows_absent = run.observed.start.knows_absent or any(each.output is None for each in served)
     refusals = {_form(each) for each in unexpected if not is_read(each.f)}
     if read := _usual_miss(unchecked, served, refusals):
+        reply = str(read.error).removeprefix(_PREFIX)
         text = (
             "a node often gave reads a reply that no write got, so it may be no refusal, and hide "
-            f"stale reads\n    {read.node or 'It'} replied {str(read.error).removeprefix(_PREFIX)!r:.100} "
-            f"(line {read.line}).\n    If that means an absent key, let ABSENT match it. If it is "
-            "a refusal, raise OSError for it in `get`."
+            f"stale reads\n    {read.node or 'It'} replied {reply!r:.100} (line {read.line}).\n"
+            "    If that means an absent key, let ABSENT match it. If it is a refusal, raise "
+            "OSError for it in `get`."
         )
         yield Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=kind)
     elif not knows_absent and _is_any_amid_successes(unchecked, operations):
