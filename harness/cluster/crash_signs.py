@@ -121,6 +121,9 @@ def report_at(lines: Sequence[str], sign: int) -> list[int]:
         own = last_own_frame(lines[whole.start : whole.stop])
         frame = () if own is None else whole[own : own + 2]  # with its line of code
         return sorted({sign, *frame, *whole[1:][1 - _LINES_QUOTED :]})
+    # The stack of a panic that Go has recovered from begins with the handler, and with `panic` itself.
+    if panics := [n for n in whole if lines[n].startswith("panic(")]:
+        return [whole.start, *range(panics[-1] + 2, whole.stop)][:_LINES_QUOTED]
     numbers = range(len(lines))[whole.start : whole.start + 2 * _LINES_QUOTED]
     return [n for n in numbers if lines[n]][:_LINES_QUOTED]
 

@@ -123,3 +123,10 @@ def test_what_a_correct_server_may_log_is_reported_but_is_not_a_dead_thread(tmp_
 def test_a_harmless_report_does_not_hide_a_dead_thread(tmp_path):
     found = scan(tmp_path, SURVIVED["python connection"] + DEAD["python thread"])
     assert [each.is_dead_thread for each in found] == [False, True]
+
+
+def test_a_recovered_panic_is_quoted_with_the_frame_that_raised_it(tmp_path):
+    frames = "net/http.(*conn).serve.func1()", "panic({0x7, 0x1})", "main.apply(0x1)"
+    stack = "".join(f"{each}\n\t/src/a.go:{n} +0x1\n" for n, each in enumerate(frames))
+    (found,) = scan(tmp_path, f"http: panic serving a:5: x\ngoroutine 7 [running]:\n{stack}")
+    assert found.quote[1:3] == ["main.apply(0x1)", "\t/src/a.go:2 +0x1"]
