@@ -172,8 +172,7 @@ def try_check(job: Job, retry: Retry) -> Trial:
             for name, value in run.test.options.items()
             if name not in {"system", "workload", *_OF_THE_STEPS}
             and not _values(value) <= _stored_values(run.options, name)
-        ]
-        + _other_variables(retry.source),
+        ],
     )
 
 
@@ -187,7 +186,8 @@ def _values(option: object) -> set[object]:
     return set(option) if isinstance(option, tuple | list) else {option}
 
 
-def _other_variables(run: Path) -> list[str]:
+def other_variables(run: Path) -> list[str]:
+    """Return the note for a check that has not failed, if the shell differs from that of the run."""
     if not (names := changed_variables(run)):
         return []
     listed = first_names(names)

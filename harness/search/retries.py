@@ -9,6 +9,7 @@ from typing import Final
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
 from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.search.replacements import Replacements
 from gong.harness.search.scenario import Attempt, Scenario, job_with_same_kinds, reached_by
 
@@ -20,6 +21,10 @@ _RUNS_PER_REACH: Final = 3
 _STORED_RUNS_MIN: Final = 6
 """A search tries a stored failure so often before it says that the steps are not reached."""
 _NAMES_SHOWN: Final = 5
+_OF_THE_LOAD: Final = frozenset(
+    {FindingKind.UNEXPLAINED_REPLY, FindingKind.NEVER_WORKED, FindingKind.NO_FAILOVER}
+)
+"""The doubts that a lack of requests can cause. If one is real, the runs with the full load have it too."""
 
 
 def first_names(names: Sequence[str]) -> str:
@@ -74,6 +79,12 @@ class Retry:
         skipped = self._obstacles - self._seen if number // 2 % 2 else ()
         attempt = Attempt(self.replaced.aimed(self.scenario).without(skipped), number)
         return attempt.job(usual)
+
+    def is_misled(self, job: Job, result: RunResult) -> bool:
+        """Return whether a run is suspect only because it has replayed the few requests of a shrunk run."""
+        doubts = {each.kind for each in result.findings_of("suspect")}
+        is_doubted = result.outcome == "undecided" and bool(doubts) and doubts <= _OF_THE_LOAD
+        return is_doubted and job.replay is not None and is_shrunk(self.source)
 
     def add(self, result: RunResult) -> None:
         """Count a run. One that is undecided or lacks a check shows nothing, whatever it has reached."""

@@ -27,7 +27,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.search.gaps import declaration_for, gap, hint, with_gaps
 from gong.harness.search.next_command import CommandLine
-from gong.harness.search.planning import Trial
+from gong.harness.search.planning import Trial, other_variables
 from gong.harness.search.record.recorder import Recorder, recording
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.obligation import Measure
@@ -215,6 +215,8 @@ class Search:
             job = self._with_experience(job, seed)
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out, may_use_real_time=self._may_change and not retry)
+        if retry and retry.is_misled(job, result):
+            return
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
             if real := await self._in_real_time(sign, result, job, out):
                 result = real
@@ -344,6 +346,8 @@ class Search:
         for retry in (*self.trial.retries, *filter(None, [self.checked])):
             found = [each for each in found if not retry.is_about_replaced_call(each)]
         notes = [*self.trial.notes]
+        if self.checked and result.outcome != "failed":
+            notes += other_variables(self.checked.source)
         details = self.checked.replacements() if self.checked else []
         if self._why_real_time:
             notes.append(f"the search changed to real time, because {self._why_real_time}")

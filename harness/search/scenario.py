@@ -219,7 +219,9 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     if result.faults and not steps and directory.read_plan() is None:
         raise InputError(f"{run} has no plan.json; expected a run that has stored its steps")
     seen_s, covered = None, list[tuple[float, Coverage]]()
-    if result.fault_times and not directory.has_edited_plan():
+    if result.anomaly and not (result.faults or result.fault_times):
+        steps = ()  # the load has ended before the first of them, as shrinking may arrange
+    elif result.fault_times and not directory.has_edited_plan():
         history = load(directory.history)
         began = first_response(history.operations, read_changes(run))
         seen_s = _seen_s(history, result, began)

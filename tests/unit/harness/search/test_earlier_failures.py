@@ -397,3 +397,29 @@ def test_the_check_of_a_failover_also_has_storms_of_its_kinds(tmp_path, vary, st
         prepared = prepare_job(jobs[number])
         assert {each.kind for each in prepared.plan} == {"storm"}
         assert {*prepared.options.handover.storm_kinds} == {*kinds}
+
+
+def test_a_failure_before_the_first_fault_has_no_steps(search):
+    search([failed() | {"faults": {}}], *SEARCH)
+    assert json.loads(stored()[0].read_text())["steps"] == []
+
+
+@pytest.mark.parametrize(
+    ("kind", "is_shrunk", "is_misled"),
+    [
+        ("unexplained reply", True, True),
+        ("unexplained reply", False, False),
+        ("dead thread", True, False),
+    ],
+)
+def test_the_few_requests_of_a_shrunk_run_leave_no_check_undecided(
+    tmp_path, kind, is_shrunk, is_misled
+):
+    (tmp_path / CHANGES).parent.mkdir()
+    changes = Changes(shrunk_from="2 faults" if is_shrunk else None)
+    (tmp_path / CHANGES).write_bytes(msgspec.json.encode(changes))
+    retry = Retry(tmp_path, Scenario(anomaly="stale read", options={}, steps=()))
+    found = {"level": "suspect", "kind": kind}
+    result = RunResult.of({"outcome": "undecided", "findings": [found]})
+    assert retry.is_misled(Job(replay=tmp_path), result) == is_misled
+    assert not retry.is_misled(Job(), result)
