@@ -18,6 +18,7 @@ from functools import partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from io import BufferedReader, BytesIO
 from itertools import count
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urljoin, urlsplit
@@ -273,6 +274,8 @@ class CommandClient(_Client):
     """The time after which the program and all its children are killed."""
     directory = Path()
     """The directory in which the program runs."""
+    _refusal_s = inf
+    """A program may need seconds to start and to retry, so even a slow error counts as a refusal."""
 
     def __init__(self, node: Node) -> None:
         self.node = node

@@ -128,13 +128,14 @@ class Client:
         with trio.move_on_after(self.system.operation_timeout_s):
             await call.ask()
         response, self.last_error = call.end(), call.error
-        if _is_refusal(call.error) and trio.current_time() - began < _REFUSAL_S:
+        kind = type(self._session and self._session.made)
+        is_prompt = trio.current_time() - began < getattr(kind, "_refusal_s", _REFUSAL_S)
+        if is_prompt and _is_refusal(call.error):
             self.refusals += 1
         self._has_success |= isinstance(response, Ok)
         if isinstance(response, Info):
             self.retire_process()
             # Followers may refuse most requests, and a new client needs a new thread.
-            kind = type(self._session and self._session.made)
             if not isinstance(call.error, getattr(kind, "_complete_errors", ())):
                 await self.close()
         if not isinstance(response, Ok) and response.error != MISMATCH:

@@ -252,6 +252,14 @@ def test_the_projects_own_client_works_in_both_times(init, time):
     assert result["leader_changes"]
 
 
+def test_a_follower_is_not_stuck_because_the_program_reports_its_refusal_slowly(init):
+    save_client(when_down="exit 7")
+    init("lines", *PROGRAM)
+    slow = 'read -r reply <&3; [ "$reply" != FOLLOWER ] || sleep 1.1; echo "$reply"'
+    Path("kvctl").write_text(Path("kvctl").read_text().replace("head -n 1 <&3", slow))
+    assert run("--rate", "20", "--time-limit", "3", "--keys", "2")["ok"]
+
+
 def test_a_program_must_not_report_a_dead_server_as_a_result(init):
     save_client(when_down="echo ${4:-NONE}; exit")
     assert "got the reply of a success" in init("lines", *PROGRAM, status=2)
