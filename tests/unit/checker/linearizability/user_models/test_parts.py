@@ -48,7 +48,7 @@ def test_a_field_that_is_a_pair_is_a_part_as_a_whole(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("bug", "seed"), [("lost", 20), ("late", 23)])
-def test_a_queue_that_is_a_class_is_convicted_in_a_part_after_crashes(bug, seed):
+def test_a_violation_of_a_queue_class_is_proved_in_a_part_after_crashes(bug, seed):
     case = next(one for one in CASES if one.kind is Queue and one.operations == 500)
     history, model = history_of(case, bug, seed), model_of(Queue)
     verdict = check(history, model)
