@@ -28,7 +28,7 @@ from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.keeping import keep_failure
 from gong.harness.search.next_command import CommandLine
-from gong.harness.search.planning import changed_variables, try_check, try_out
+from gong.harness.search.planning import changed_variables, other_variables, try_check, try_out
 from gong.harness.search.replacements import Replacements, calls_in
 from gong.harness.search.retries import Retry
 from gong.harness.search.running import Search
@@ -132,6 +132,8 @@ def perform_search(
         checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
         if not params["own_environment"]:
             checked.changed_variables = changed_variables(replay)
+            for note in other_variables(replay):  # otherwise the user learns it only at the end
+                echo(f"note: {note}", err=True)
     stored = read_failures(params["failures"]) if params["failures"] and not checked else {}
     job = Job(options=partial_options(options))
     trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)

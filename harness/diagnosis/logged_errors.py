@@ -24,6 +24,8 @@ _ERROR: Final = re.compile(
 )
 """A field such as `error=null` says that there was none."""
 _VARYING: Final = re.compile(r"""\w*\d\w*|(?<!\w)'[^' ]*'""")
+_CLOSED_IN_GO: Final = re.compile(r"https?://\S+: EOF$")
+"""Without a URL, the same word may report a truncated file."""
 _FRAMES_MAX: Final = 200
 
 
@@ -76,7 +78,9 @@ def _errors_in(log: Path) -> Iterator[tuple[str, str]]:
 def _is_error(line: str) -> bool:
     lowered = line.lower()  # searching for the words is much faster than matching the pattern
     has_word = any(word in lowered for word in _WORDS)
-    return has_word and _ERROR.search(line) is not None and not is_about_connection(line)
+    if not (has_word and _ERROR.search(line)):
+        return False
+    return not (is_about_connection(line) or _CLOSED_IN_GO.search(line))
 
 
 def _lines(log: Path) -> list[str]:

@@ -187,7 +187,7 @@ def _values(option: object) -> set[object]:
 
 
 def other_variables(run: Path) -> list[str]:
-    """Return the note for a check that has not failed, if the shell differs from that of the run."""
+    """Return the note for the check of a fix, if the shell differs from that of the run."""
     if not (names := changed_variables(run)):
         return []
     listed = first_names(names)

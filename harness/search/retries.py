@@ -16,6 +16,9 @@ from gong.harness.search.scenario import Attempt, Scenario, job_with_same_kinds,
 REACHED_MIN: Final = 4
 """A fix is verified when this many runs have passed and reached each step. One of them has the old
 seed and may have the old schedule, so at least three schedules are new."""
+_WITHOUT_STEPS_MIN: Final = 12
+"""No step leads a run to a failure that needs no fault. If a quarter of the runs meet it by chance,
+four would miss it in every third check, and twelve do so in one of thirty."""
 _RUNS_PER_REACH: Final = 3
 """A check whose time is up goes on for this many runs for each one that has to reach the steps."""
 _STORED_RUNS_MIN: Final = 6
@@ -128,7 +131,11 @@ class Retry:
 
     @property
     def _has_enough_runs(self) -> bool:
-        return self.times_reached >= REACHED_MIN and not self._untried_successors()
+        return self.times_reached >= self._reached_min and not self._untried_successors()
+
+    @property
+    def _reached_min(self) -> int:
+        return REACHED_MIN if self.scenario.steps else _WITHOUT_STEPS_MIN
 
     def _untried_successors(self) -> list[str]:
         successors = self.replaced.successors(self.scenario).values()
@@ -154,7 +161,7 @@ class Retry:
             needed = max(REACHED_MIN, *map(len, successors.values()))
             return runs >= self._started_before_aiming + _RUNS_PER_REACH * needed
         # By the third run, one has had extra time to reach the steps.
-        return runs >= _RUNS_PER_REACH * (REACHED_MIN if self.times_reached else 1)
+        return runs >= _RUNS_PER_REACH * (self._reached_min if self.times_reached else 1)
 
     @property
     def needs_more_runs(self) -> bool:
@@ -182,18 +189,18 @@ class Retry:
                 f"{', '.join(self.changed_variables)}. Restore those variables, or pass "
                 "--own-environment if the bug does not depend on them, or if they are the fix"
             )
-        if self._skipped and self._passes.total() < REACHED_MIN:
+        if self._skipped and self._passes.total() < self._reached_min:
             [(check, skips)] = self._skipped.most_common(1)
             return (
                 f"the failure was found by {check}, which did not run again in {skips:,} of "
-                f"{runs}; a check of a fix needs {REACHED_MIN} runs that pass with it"
+                f"{runs}; a check of a fix needs {self._reached_min} runs that pass with it"
             )
         if untried := self._untried_successors():
             return f"no run that passed reached {untried[0]}, which is new, in {runs}"
         if self.times_reached:
             return (
                 f"the steps were reached only {times(self.times_reached)} in {runs}, and a check "
-                f"of a fix needs {REACHED_MIN}"
+                f"of a fix needs {self._reached_min}"
             )
         if not (missed := [goal for goal in self.scenario.goals if goal not in self._seen]):
             return f"the steps were not all reached with a verdict in {runs}"

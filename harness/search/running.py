@@ -414,7 +414,7 @@ class Search:
                 lines.append(f"{checked.source} did not fail either, so this shows no fix.")
             is_passed = result.outcome == "passed"
             return replace(result, answer="\n".join(lines)) if is_passed else result
-        answer = "This shows no fix. Search for longer, or search again without --replay."
+        answer = "This shows no fix. Search for longer, or start a new search."
         missed = gap(FindingKind.NOT_CHECKED, checked.why_untested())
         if result.findings_of("suspect"):  # a sign of a defect matters more than a missed step
             return replace(result, answer=answer).with_findings([*result.findings, missed])

@@ -21,6 +21,7 @@ FRAME = 'File "/app/server.py", line 12, in apply'
 
 def test_errors_that_differ_in_their_numbers_count_together(tmp_path):
     routine = 'GET /error 200\ndone error=null\n{"error": ""}\ndial error: connection refused\n'
+    routine += 'error: Post "http://n2/append": EOF\n'
     for node in (1, 2):
         errors = [f"10:0{n} apply error at index={n}\n" for n in range(3)]
         (tmp_path / f"n{node}.log").write_text(9 * routine + "".join(errors) + TRACEBACK)

@@ -423,3 +423,9 @@ def test_the_few_requests_of_a_shrunk_run_leave_no_check_undecided(
     result = RunResult.of({"outcome": "undecided", "findings": [found]})
     assert retry.is_misled(Job(replay=tmp_path), result) == is_misled
     assert not retry.is_misled(Job(), result)
+
+
+def test_a_failure_without_faults_gets_more_runs_to_recur(search, runs, capsys):
+    search([failed() | {"faults": {}}], *SEARCH)
+    runs.results = [*[PASSED] * 11, failed()]
+    assert caller(capsys)(*CHECK, "--search=0.1", "--jobs=1").code == 1
