@@ -36,7 +36,7 @@ LANGUAGES = {
     "javascript": ("", "node {sources}/node.js"),
 }
 SERVERS = ("etcd", "redis-sentinel", "nats", "zookeeper", "postgres", "gong")
-CLUSTER = {"virtual_time": True, "replicas": 3, "clients": 3}
+CLUSTER = {"virtual_time": True, "nodes": 3, "clients": 3}
 FAULTS = ("kill", "pause", "partition", "slow")
 
 
@@ -57,9 +57,9 @@ def system_options(name: str, out: Path) -> dict[str, Any]:
 
 def speed(names: list[str], faults: str | None) -> str:
     """Perform one run of each system, and print and return a table in Markdown."""
-    load: dict[str, Any] = {"time_limit_s": 60.0, "rate": 5.0, "nemesis": ()}
+    load: dict[str, Any] = {"time_limit_s": 60.0, "rate": 5.0, "faults": ()}
     if faults:
-        load = {"time_limit_s": 20.0, "rate": 20.0, "nemesis": tuple(faults.split(","))}
+        load = {"time_limit_s": 20.0, "rate": 20.0, "faults": tuple(faults.split(","))}
     rates = ["Virtual seconds per CPU second", "Steps per virtual second"]
     lines = [table_head(["System", *rates, "CPU time in the kernel"])]
     print(*lines)
@@ -93,7 +93,7 @@ def perform_without_data(run: PreparedRun) -> tuple[Path, Observed]:
 
 def store(name: str, seed: int, out: Path) -> None:
     """Perform a short run with faults, to which the link `out/NAME/seed-SEED` then points."""
-    options = {"time_limit_s": 8.0, "rate": 10.0, "nemesis": FAULTS, "nemesis_interval_s": 2.0}
+    options = {"time_limit_s": 8.0, "rate": 10.0, "faults": FAULTS, "fault_interval_s": 2.0}
     options |= {**CLUSTER, **system_options(name, out), "seed": seed, "out": out / name}
     path, _ = perform_without_data(prepare(options))
     (link := out / name / f"seed-{seed}").unlink(missing_ok=True)

@@ -64,13 +64,13 @@ def _kills_after(method: str, run: PreparedRun) -> float:
 
 
 def _kills_during_stalls(run: PreparedRun) -> float:
-    return kills(run) if run.options.replicas > 1 and _count(run, "stall-threads") else 0
+    return kills(run) if run.options.nodes > 1 and _count(run, "stall-threads") else 0
 
 
 def _crashes_of_single_node(run: PreparedRun) -> float:
     """The node must crash between its response and its sync, which a plain kill hardly ever hits."""
     crashes = _count(run, "crash-points", "power-cut", *_STORAGE_DRILLS)
-    return crashes if run.options.replicas == 1 else 0
+    return crashes if run.options.nodes == 1 else 0
 
 
 def _kills_after_defragmentation(run: PreparedRun) -> float:
@@ -84,7 +84,7 @@ def _crashes_among_defragmentations(run: PreparedRun) -> float:
 
 
 def _outages_under_watches(run: PreparedRun) -> float:
-    if run.options.workload != "watch" or run.options.replicas == 1:
+    if run.options.workload != "watch" or run.options.nodes == 1:
         return 0
     return sum(fault.kind.startswith(("partition", "pause")) for fault in faults_due(run))
 

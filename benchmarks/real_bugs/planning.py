@@ -97,8 +97,8 @@ def _passed(run: PreparedRun, cost_factor: float) -> RunResult:
     restarts = min(kills(run), round(_COSTS.restarts_per_s * seconds))
     work_s = _COSTS.of(
         operations=operations,
-        starts=options.replicas + restarts,
-        node_seconds=options.replicas * seconds,
+        starts=options.nodes + restarts,
+        node_seconds=options.nodes * seconds,
     )
     injected = Counter(fault.kind for fault in faults_due(run))
     return RunResult(
@@ -111,7 +111,7 @@ def _passed(run: PreparedRun, cost_factor: float) -> RunResult:
         maintained=[*options.maintenance],
         restarts=restarts,
         seconds=seconds,
-        cluster_size=options.replicas,
+        cluster_size=options.nodes,
         cpu_s=_RUN_S + cost_factor * work_s,
         handover=Handover(hits=_hits(options.trials)) if options.trials else None,
     )

@@ -457,8 +457,8 @@ class Serializable(System):
         "clients": 12,
         "keys": 2,  # fewer keys make stale reads more likely
         # Slow links delay replication, and a resumed member serves reads before it has caught up.
-        "nemesis": ("slow", "pause"),
-        "nemesis_interval_s": 3.0,
+        "faults": ("slow", "pause"),
+        "fault_interval_s": 3.0,
         # Without namespaces only pauses expose stale reads, and two in five pauses do.
         "time_limit_s": 25.0,
     }
@@ -469,7 +469,7 @@ class Upgrade(System):
 
     runs_remotely = False
     recommended: ClassVar[Mapping[str, object]] = {
-        "nemesis": ("upgrade", "kill-leader"),
+        "faults": ("upgrade", "kill-leader"),
         "time_limit_s": 40.0,
     }
 
@@ -508,8 +508,8 @@ class Transactions(System):
         # More clients than a kill needs in flight. Otherwise the nemesis would hold clients back,
         # which would let the members clear their backlog.
         "clients": 15,
-        "nemesis": ("kill",),
-        "nemesis_interval_s": 6.0,  # one kill after 3 s, and no time for a second
+        "faults": ("kill",),
+        "fault_interval_s": 6.0,  # one kill after 3 s, and no time for a second
         "time_limit_s": 4.0,
     }
 

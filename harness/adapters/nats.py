@@ -144,8 +144,8 @@ class System(adapters.System):
         "keys": 2,  # fewer keys make stale reads more likely
         # Stale reads normally need no fault, but on a busy machine they may appear only with slow
         # links between the servers.
-        "nemesis": ("slow",),
-        "nemesis_interval_s": 6.0,
+        "faults": ("slow",),
+        "fault_interval_s": 6.0,
         "time_limit_s": 10.0,
     }
 

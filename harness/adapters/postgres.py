@@ -255,8 +255,8 @@ class Standby(System):
         "workload": "register",
         "clients": 12,
         "keys": 2,  # fewer keys make stale reads more likely
-        "nemesis": ("slow",),  # increases replication lag
-        "nemesis_interval_s": 2.0,
+        "faults": ("slow",),  # increases replication lag
+        "fault_interval_s": 2.0,
         "time_limit_s": 5.0,
     }
 

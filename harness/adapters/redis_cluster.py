@@ -133,8 +133,8 @@ class System(Configurable):
         "clients": 30,  # with fewer, a kill seldom finds ten requests in flight
         "keys": 12,
         "rate": 200.0,
-        "nemesis": ("kill-leader",),
-        "nemesis_interval_s": 10.0,
+        "faults": ("kill-leader",),
+        "fault_interval_s": 10.0,
         "time_limit_s": 40.0,
     }
 

@@ -175,8 +175,8 @@ class System(adapters.System):
     recommended: ClassVar[Mapping[str, object]] = {
         "workload": "register",
         "clients": 10,
-        "nemesis": ("pause-leader",),
-        "nemesis_interval_s": 8.0,  # a pause lasts half of this, enough for a failover
+        "faults": ("pause-leader",),
+        "fault_interval_s": 8.0,  # a pause lasts half of this, enough for a failover
         "time_limit_s": 11.0,
     }
 

@@ -21,7 +21,7 @@ class System(Configurable):
     definite = (Unreachable, Declined)
     interruptible = True
     settings: Mapping[str, str] | None = {"appendonly": "yes", "save": "", "protected-mode": "no"}
-    recommended: ClassVar[Mapping[str, object]] = {"clients": 10, "nemesis": ("kill",)}
+    recommended: ClassVar[Mapping[str, object]] = {"clients": 10, "faults": ("kill",)}
     varied_settings: ClassVar[Mapping[str, Sequence[object]]] = redis_sentinel.AOF_SETTINGS
     varied_maintenance: ClassVar[Sequence[str]] = ("rewrite_log",)
 

@@ -69,7 +69,7 @@ def _long_outages(situation: Situation) -> list[str] | None:
     """A service may promise to be back before its work expires, but must outlast what it calls."""
     kills = [kind for kind in _kills(situation) if _hits_dependency(kind, situation)]
     names = [f"kill-for-minutes:{situation.layout.role_of(kind.among[0])}" for kind in kills]
-    names = [name for name in names if f"-{name}" not in situation.options.nemesis]
+    names = [name for name in names if f"-{name}" not in situation.options.faults]
     return names if names and situation.allows("kill-for-minutes") else None
 
 
@@ -115,7 +115,7 @@ def _across_midnight(_: Sequence[str], situation: Situation) -> PartialOptions:
     crashes = situation.in_mix(lambda kind: is_crash(kind) and kind.role is Role.CLUSTER)
     variants: list[PartialOptions] = [
         {"drawn_faults": tuple(crashes or outages)},
-        {"nemesis": ()},  # faults may keep a job from racing with the requests
+        {"faults": ()},  # faults may keep a job from racing with the requests
         {},
         {"drawn_faults": outages},
     ]
@@ -161,7 +161,7 @@ _TABLE: Final = (
     _alone("deploys", faults=_deploys, options={"time_limit_s": 20.0}),
     # Concurrent requests that hang. Only in virtual time does a busy machine delay none of them.
     Recipe("no faults", faults=only(), load=_load(rate=100.0, length_s=3.0),
-           options={"nemesis": ()}, conflicts=(),
+           options={"faults": ()}, conflicts=(),
            requires=lambda run: run.options.virtual_time and run.options.mixes_faults),
 )
 # fmt: on

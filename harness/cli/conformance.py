@@ -26,7 +26,7 @@ from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.preparation import prepare
 from gong.node.runtime.nursery import bare_errors
 
-_OF_SYSTEM: Final = ("test", "system", "replicas", "network")
+_OF_SYSTEM: Final = ("test", "system", "nodes", "network")
 _TAKEN: Final = {*_OF_SYSTEM, "file", "conformance", "out", "as_json"}
 _WIDTH: Final = 100
 
@@ -46,9 +46,9 @@ def check_conformance(
     chosen: dict[str, Any] = {name: options[name] for name in _OF_SYSTEM if name in given}
     if "file" in given:
         chosen["test"] = context.params["file"]
-    run = prepare({**chosen, "nemesis": ()})
+    run = prepare({**chosen, "faults": ()})
     network = options["network"] or run.test.options.get("network")
-    nodes = options["replicas"] or run.test.options.get("replicas")
+    nodes = options["nodes"] or run.test.options.get("nodes")
     prepared = run.system
     if not isinstance(prepared, Adapted) or run.options.system.startswith(MAELSTROM_TEST + ":"):
         raise InputError("--conformance: name the adapter with --system, or pass a test file")

@@ -142,7 +142,7 @@ def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # no
     help="The distribution of the latency.",
 )
 @list_option(
-    *flags_of("nemesis"),
+    *flags_of("faults"),
     "nemesis",
     metavar="A,B,…",
     help=f"The faults to inject, in rotation: {', '.join(FAULTS)}. `all` and `swarm` choose "
@@ -150,7 +150,7 @@ def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # no
     "The other faults of `gong run` may be named too.  [default: none]",
 )
 @_option(
-    *flags_of("nemesis_interval_s"),
+    *flags_of("fault_interval_s"),
     "nemesis_interval_s",
     type=SECONDS,
     default=10,
@@ -243,7 +243,7 @@ def test(
     if (searches := is_search(context)) and options.get("vary") is None:
         options["vary"] = True
     given = {
-        parameter.name: parameter.opts[-1]
+        parameter.name: next((each for each in parameter.opts if each[1] == "-"), parameter.opts[0])
         for parameter in context.command.params
         if parameter.name in options
         and context.get_parameter_source(parameter.name) is not ParameterSource.DEFAULT

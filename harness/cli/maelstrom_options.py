@@ -27,10 +27,13 @@ _OF_SOME_WORKLOADS: Final = (
     "recovery_s",
 )
 _DRAWN: Final = {
-    "replicas": {"node_count", "nodes", "node", "nodes_file"},
+    "nodes": {"node_count", "nodes", "node", "nodes_file"},
     "clients": {"concurrency"},
     "keys": {"key_count"},
-    **{name: {name} for name in ("rate", "time_limit_s", "nemesis", "nemesis_interval_s")},
+    "rate": {"rate"},
+    "time_limit_s": {"time_limit_s"},
+    "faults": {"nemesis"},
+    "fault_interval_s": {"nemesis_interval_s"},
 }
 """The options that a varied run may draw, each with the parameters that give it."""
 
@@ -66,7 +69,7 @@ def read_settings(
     if "key_count" not in binding.settings:
         del run["keys"]
     if {ALL, SWARM} & {*settings.nemesis}:
-        del run["nemesis_interval_s"]
+        del run["fault_interval_s"]
     if options.get("vary"):
         run = _without_defaults(run, options, given)
     return run, [*_notes(settings, binding, given)]
@@ -82,8 +85,8 @@ def _without_defaults(
         settings.append("latency=0")
     if "latency_distribution" in given:
         settings.append(f"latency-dist={options['latency_distribution']}")
-    if "clients" in kept and "replicas" not in kept and options["concurrency"].endswith("n"):
-        settings.append(f"{CLIENTS_PER_NODE}={kept.pop('clients') // run['replicas']}")
+    if "clients" in kept and "nodes" not in kept and options["concurrency"].endswith("n"):
+        settings.append(f"{CLIENTS_PER_NODE}={kept.pop('clients') // run['nodes']}")
     return kept | {"settings": tuple(dict.fromkeys(settings))}
 
 
@@ -100,14 +103,14 @@ def _notes(settings: Settings, binding: Binding, given: Mapping[str, str]) -> It
         elif name == "latency_distribution" and not settings.latency_ms:
             yield f"{flag} has no effect without --latency"
         elif name == "nemesis_interval_s" and not settings.nemesis:
-            yield f"{flag} has no effect without --nemesis"
+            yield f"{flag} has no effect without --faults"
     for name in settings.nemesis:
         if name in FAULTS and not kinds_of(name, settings):
             count = len(settings.nodes)
             nodes = "a single node" if count == 1 else f"only {count} nodes"
-            yield f"--nemesis {name} has no effect on {nodes}"
+            yield f"--faults {name} has no effect on {nodes}"
         elif name in {ALL, SWARM} and "nemesis_interval_s" in given:
-            yield f"--nemesis-interval has no effect with {name}, which varies the lengths"
+            yield f"--fault-interval has no effect with {name}, which varies the lengths"
     for word in settings.command[1:]:
         if word.startswith(("\N{EN DASH}", "\N{EM DASH}")):
             yield (

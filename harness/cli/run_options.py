@@ -27,7 +27,7 @@ from gong.harness.planning.options import (
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 _FIRST: Final = (
-    *("system", "workload", "nemesis", "replicas", "clients", "time_limit_s", "seed"),
+    *("system", "workload", "faults", "nodes", "clients", "time_limit_s", "seed"),
     *("rate", "settings", "max_unavailable_s", "out"),
 )
 _COMMON: Final = (*_FIRST, "verbose", "as_json", "help_all")
@@ -39,7 +39,7 @@ _OF_OTHER_FORMS: Final = (
 """`gong run` accepts these, but the help offers `gong search`, `gong replay` and an argument."""
 ALL_OPTIONS: Final = tuple(dict.fromkeys((*_FIRST, *OPTIONS)))
 """The options of a run, in the order of the help."""
-_LISTS: Final = ("nemesis", "consistency", "hosts")
+_LISTS: Final = ("faults", "consistency", "hosts")
 """The options whose values are separated by commas, and add up if the option is repeated."""
 
 keep_option = click.option(

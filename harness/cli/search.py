@@ -43,7 +43,7 @@ _Command = TypeVar("_Command", bound=Callable[..., Any])
 
 _ONLY_FOR_A_SEARCH: Final = ("cpu", "jobs", "scheduler", "failures", "record", "keep_going")
 _NOT_FOR_A_SEARCH: Final = ("keep", "conformance", "test_count")
-_OF_THE_PLAN: Final = ("nemesis", "nemesis_interval_s", "overlap")
+_OF_THE_PLAN: Final = ("faults", "fault_interval_s", "overlap")
 
 
 def search_options(command: _Command) -> _Command:

@@ -45,12 +45,12 @@ def _options_of_search() -> list[click.Parameter]:
     options = _options_of_run(
         without=("search",),
         shown=(
-            *("system", "nemesis", "virtual_time", "rounds", "cpu", "failures", "record"),
+            *("system", "faults", "virtual_time", "rounds", "cpu", "failures", "record"),
             *("keep_going", "jobs", "scheduler", "send"),
         ),
     )
     for option in options:
-        if isinstance(option, click.Option) and option.name == "nemesis":
+        if isinstance(option, click.Option) and option.name == "faults":
             option.help = _SEARCH_FAULTS_HELP
     return options
 

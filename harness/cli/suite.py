@@ -75,7 +75,7 @@ class _SuiteCommand(click.Command):
 @click.option("--system", multiple=True, metavar="S", help="A system. It may be repeated.")
 @click.option("--workload", multiple=True, metavar="W", help="A workload. It may be repeated.")
 @click.option(
-    *flags_of("nemesis"),
+    *flags_of("faults"),
     "nemesis",
     cls=OneSpelling,
     multiple=True,

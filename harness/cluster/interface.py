@@ -271,7 +271,7 @@ class System(ABC):
     """The link faults that the system's own `network` supports, if it has one."""
 
     recommended: ClassVar[Mapping[str, object]] = {}
-    """Default options of `gong run` for this system, by their field names in `RunOptions`. Options
+    """Default options of `gong run` for this system, by their names in `gong.Test`. Options
     on the command line take precedence."""
 
     @property

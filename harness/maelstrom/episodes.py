@@ -38,7 +38,7 @@ def left_out(settings: Settings) -> dict[str, str]:
     reasons["duplicate"] = "Maelstrom never duplicates a message; name the fault to include it"
     if "kill" not in settings.nemesis:
         kills = [name for name in FAULTS if Need.KILL in KINDS[name].needs]
-        reasons |= dict.fromkeys(kills, "if the nodes store their state, add kill to --nemesis")
+        reasons |= dict.fromkeys(kills, "if the nodes store their state, add kill to --faults")
     return {name: why for name, why in reasons.items() if name not in settings.nemesis}
 
 

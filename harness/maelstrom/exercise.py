@@ -51,7 +51,7 @@ from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 from gong.history.analysis import counts
 
-_OWN_RANGES: Final = ("replicas", "rate", "keys")
+_OWN_RANGES: Final = ("nodes", "rate", "keys")
 """Maelstrom allows more nodes and keys than `gong run`, and the rate 0."""
 _REQUESTS_MIN: Final = 50
 """With fewer requests, the rate can be far from its mean by chance."""
@@ -111,14 +111,14 @@ class Exercise(Adapted):
         settings = as_settings(self._command, given, settings_of(RunOptions.of(given)))
         if "keys" not in given and settings.workload == "lin-kv":
             settings = msgspec.structs.replace(settings, key_count=registers_for(settings))
-        chosen = as_options(settings) | {"nemesis_interval_s": given.get("nemesis_interval_s")}
+        chosen = as_options(settings) | {"fault_interval_s": given.get("fault_interval_s")}
         chosen["write_once_keys"] = None
         chosen["consistency"] = chosen["consistency"] or given.get("consistency")
         options = with_defaults(given | chosen, {}, without_range=_OWN_RANGES)
         refuse_isolation(options)
         if options.mixes_faults and not options.drawn_faults:
-            names = dict.fromkeys((*options.nemesis, *(f"-{name}" for name in left_out(settings))))
-            options = replace(options, nemesis=tuple(names))
+            names = dict.fromkeys((*options.faults, *(f"-{name}" for name in left_out(settings))))
+            options = replace(options, faults=tuple(names))
         workload = WORKLOADS[settings.workload](settings).workload
         return with_guarantee(options, find_model(workload.model))
 
@@ -127,7 +127,7 @@ class Exercise(Adapted):
         settings = as_settings(self._command, options.as_partial(), settings_of(options))
         if options.mixes_faults:
             reasons = left_out(settings).items()
-            self.left_out = {n: why for n, why in reasons if why and f"-{n}" in options.nemesis}
+            self.left_out = {n: why for n, why in reasons if why and f"-{n}" in options.faults}
         self.settings = settings
         self._binding = WORKLOADS[settings.workload](settings)
         self._journal = Journal(
@@ -144,7 +144,7 @@ class Exercise(Adapted):
 
     def plan(self, options: RunOptions, kinds: Mapping[str, Kind]) -> Plan | None:
         """Plan named faults in Maelstrom's rhythm, which is too slow for a varied run."""
-        if options.mixes_faults or (options.vary and options.replicas > 2):
+        if options.mixes_faults or (options.vary and options.nodes > 2):
             return None
         standing = standing_plan([kinds[name] for name in options.named_faults], options.seed)
         return (*standing, *plan_faults(self.settings, stream(options.seed, "plan"), kinds))
@@ -156,7 +156,7 @@ class Exercise(Adapted):
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Return the model and the settings."""
         model, settings = self._binding.workload.model, msgspec.to_builtins(self.settings)
-        return {"model": model, "nodes": options.replicas, "maelstrom": settings}
+        return {"model": model, "nodes": options.nodes, "maelstrom": settings}
 
     @asynccontextmanager
     async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
@@ -237,7 +237,7 @@ class Exercise(Adapted):
         # Maelstrom's own faults may find no traffic, and so may those that a search puts in their place.
         excused = (*BASIC, *PARTITIONS, *run.options.drawn_faults)
         if aimed := tuple(n for n in run.options.named_faults if n not in excused):
-            why = why_faults_proved_nothing(replace(run.options, nemesis=aimed), observed.faults)
+            why = why_faults_proved_nothing(replace(run.options, faults=aimed), observed.faults)
             why = why and advised(why, run.more_time)
             yield from findings(Level.INCONCLUSIVE, [why], kind=FindingKind.TOO_QUIET)
 

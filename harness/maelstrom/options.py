@@ -29,7 +29,7 @@ _OPTIONS: Final = {
     "clients": "clients",
     "rate": "rate",
     "time_limit_s": "time_limit_s",
-    "nemesis_interval_s": "nemesis_interval_s",
+    "fault_interval_s": "nemesis_interval_s",
     "keys": "key_count",
 }
 _SETTINGS: Final = {
@@ -61,8 +61,8 @@ def as_options(settings: Settings) -> PartialOptions:
     return {
         **partial_options({name: getattr(settings, field) for name, field in _OPTIONS.items()}),
         "system": f"{MAELSTROM_TEST}:{shlex.join(settings.command)}",
-        "replicas": len(settings.nodes),
-        "nemesis": settings.nemesis,
+        "nodes": len(settings.nodes),
+        "faults": settings.nemesis,
         "consistency": ",".join(settings.consistency_models) or None,
         "settings": tuple(f"{name}={value}" for name, value in values.items()),
     }
@@ -77,7 +77,7 @@ def as_settings(
     }
     if fields.get("workload") == "kv":
         fields["workload"] = "lin-kv"
-    fields |= {"command": command, "nemesis": fault_names(given.get("nemesis", ()))}
+    fields |= {"command": command, "nemesis": fault_names(given.get("faults", ()))}
     with as_input_error(msgspec.ValidationError):
         settings = msgspec.convert(fields, Settings)
     for name, text in named.items():
@@ -85,7 +85,7 @@ def as_settings(
     for field, choices in _CHOICES.items():
         if (value := getattr(settings, field)) not in choices:
             raise InputError(f"Maelstrom has no {field} {value!r}; expected {', '.join(choices)}")
-    if (count := given.get("replicas") or len(settings.nodes)) != len(settings.nodes):
+    if (count := given.get("nodes") or len(settings.nodes)) != len(settings.nodes):
         settings = replace(
             settings, nodes=tuple(f"n{n + 1}" for n in range(min(count, NODES_MAX + 1)))
         )

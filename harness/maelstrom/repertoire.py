@@ -26,7 +26,7 @@ def _draw_messages(draft: Draft) -> PartialOptions:
     settings, random = _settings(draft), draft.choices.random
     drawn = PartialOptions()
     if per_node := settings.pop(CLIENTS_PER_NODE, None):
-        nodes = draft.chosen.get("replicas") or len(settings["nodes"].split(","))
+        nodes = draft.chosen.get("nodes") or len(settings["nodes"].split(","))
         with as_input_error(ValueError, where=f"--setting {CLIENTS_PER_NODE}"):
             drawn = draft.unless_chosen(clients=int(per_node) * nodes)
     if "latency" not in settings:
@@ -38,7 +38,7 @@ def _draw_messages(draft: Draft) -> PartialOptions:
 
 def _complete_faults(draft: Draft) -> PartialOptions:
     """Add what Maelstrom leaves out. A named `kill` allows the other kills even in a run that lacks it."""
-    return {"nemesis": draft.system.configure(draft.chosen).nemesis}
+    return {"faults": draft.system.configure(draft.chosen).faults}
 
 
 def _settings(draft: Draft) -> dict[str, str]:

@@ -17,8 +17,8 @@ from gong.harness.planning.situation import Situation, situation_of
 from gong.harness.planning.variation import VariedSystem, drafted
 
 _CONSTRAINTS: Final = (
-    *("nemesis", "time_limit_s", "rate", "nemesis_interval_s", "max_unavailable_s"),
-    *("replicas", "network"),
+    *("faults", "time_limit_s", "rate", "fault_interval_s", "max_unavailable_s"),
+    *("nodes", "network"),
 )
 """The options that can rule out a recipe. The system and its workload define the test instead."""
 
@@ -105,7 +105,7 @@ def omitted_faults(given: PartialOptions, system: VariedSystem) -> dict[str, str
 def situations_of(given: PartialOptions, system: VariedSystem) -> list[Situation]:
     """Return a situation for each size and each workload."""
     draft = drafted(given | {"seed": 0}, system, Experience())
-    sizes = [PartialOptions(replicas=size) for size in dict.fromkeys(draft.sizes)]
+    sizes = [PartialOptions(nodes=size) for size in dict.fromkeys(draft.sizes)]
     workloads = [PartialOptions(workload=name) for name in dict.fromkeys(draft.workloads)]
     situations = []
     for size, workload in product(sizes or [PartialOptions()], workloads or [PartialOptions()]):

@@ -43,7 +43,7 @@ class Draft:
     @property
     def sizes(self) -> Sequence[int]:
         """The numbers of nodes among which the run may choose."""
-        is_drawn = "replicas" in self.chosen and "replicas" not in self.given
+        is_drawn = "nodes" in self.chosen and "nodes" not in self.given
         return self.system.cluster_sizes if is_drawn else ()
 
     @property
@@ -104,14 +104,14 @@ def draw_size(draft: Draft) -> PartialOptions:
     if not sizes or draft.given.get("hosts"):
         return {}
     size = choices.memory.assignment.nodes or choices.random.choice(sizes)
-    return draft.unless_chosen(replicas=size)
+    return draft.unless_chosen(nodes=size)
 
 
 def draw_mix(draft: Draft) -> PartialOptions:
     """Decide between the faults that the adapter recommends and all that the system should survive."""
-    if "nemesis" in draft.given:
+    if "faults" in draft.given:
         return {}
-    if "nemesis" in draft.recommended:
+    if "faults" in draft.recommended:
         # An adapter that recommends a mix thereby says what the system survives.
         is_mix = draft.system.configure(draft.chosen).mixes_faults
         is_their_turn = draft.choices.memory.assignment.has_recommended_faults
@@ -121,7 +121,7 @@ def draw_mix(draft: Draft) -> PartialOptions:
             if "time_limit_s" in draft.recommended:  # it was chosen for these faults
                 return draft.unless_chosen(time_limit_s=draft.recommended["time_limit_s"])
             return {}
-    return {"nemesis": tuple(name for name in draft.system.varied_faults if _may_add(name, draft))}
+    return {"faults": tuple(name for name in draft.system.varied_faults if _may_add(name, draft))}
 
 
 def _may_add(name: str, draft: Draft) -> bool:
@@ -159,6 +159,6 @@ def fit_size(draft: Draft) -> PartialOptions:
     has_named = options.named_faults and not is_optional
     if has_named or options.max_unavailable_s or "network" in draft.given:
         sizes = [size for size in sizes if size > 1] or sizes
-    size = options.replicas if options.replicas in sizes else min(sizes)
+    size = options.nodes if options.nodes in sizes else min(sizes)
     draft.choices.note("nodes", sizes, size)
-    return {"replicas": size}
+    return {"nodes": size}

@@ -62,23 +62,21 @@ def select_faults(
     """
     registry = registry_for(options, custom, system.topology)
     if plan is None:
-        selection.requested(options.nemesis, registry)  # the system plans only known kinds
+        selection.requested(options.faults, registry)  # the system plans only known kinds
         plan = system.plan(options, registry)
     if plan is not None:
         plan = upgraded(plan, registry)
-        registry = selection.with_needs_of(plan, registry, options.replicas)
+        registry = selection.with_needs_of(plan, registry, options.nodes)
     planned = list(dict.fromkeys(each.kind for each in plan or ()))
     if plan is not None:
         has_all = bool(plan) and options.mixes_faults
-        options = replace(options, nemesis=_names_for(planned, options.nemesis, has_all=has_all))
-    mix = (
-        (*options.named_faults, *options.drawn_faults) if options.drawn_faults else options.nemesis
-    )
+        options = replace(options, faults=_names_for(planned, options.faults, has_all=has_all))
+    mix = (*options.named_faults, *options.drawn_faults) if options.drawn_faults else options.faults
     asked = selection.requested(mix, registry)
     lacks = _lacks(options, system, network, _needs([*asked, *planned], registry))
     selection.check_plan(plan or (), registry, lacks)
     skipped = selection.unavailable(
-        mix, registry, lacks, options.replicas, is_resizable=system.topology.is_resizable
+        mix, registry, lacks, options.nodes, is_resizable=system.topology.is_resizable
     )
     available = {name: registry[name] for name in asked if name not in skipped}
     skipped |= selection.not_drawn(mix, available, options.seed)
@@ -88,8 +86,8 @@ def select_faults(
             names, "it is not in the replayed part of the plan; start a new run"
         )
         names = planned
-    elif options.nemesis and not names:
-        raise InputError(f"--faults: {options.nemesis[0]}: {options.system} supports no fault")
+    elif options.faults and not names:
+        raise InputError(f"--faults: {options.faults[0]}: {options.system} supports no fault")
     else:
         if options.drawn_faults:  # a search must also say what none of its runs can draw
             skipped |= unsupported(options, system, network, registry)
@@ -118,9 +116,9 @@ def unsupported(
     registry: Mapping[str, fault.Kind],
 ) -> dict[str, str]:
     """Return the requested kinds that the machine or the system rules out, each with the reason."""
-    asked = selection.requested(options.nemesis, registry)
+    asked = selection.requested(options.faults, registry)
     lacks = _lacks(options, system, network, _needs(asked, registry))
-    fitting = [name for name in asked if options.replicas >= registry[name].nodes_min]
+    fitting = [name for name in asked if options.nodes >= registry[name].nodes_min]
     return {name: why for name in fitting if (why := why_not_kind(registry[name], lacks))}
 
 
@@ -132,10 +130,10 @@ def _network_for(
         return "proxies"
     has_link_faults = any(isinstance(need, Ability) for need in needs)
     # Proxies also record the calls, and show which of the declared links are used.
-    has_calls = bool(system.topology.layout(options.replicas).calls)
+    has_calls = bool(system.topology.layout(options.nodes).calls)
     # Only the supervisor can keep the end of a connection from the peers of a node without power.
-    may_cut_power = Need.DISK in needs and options.virtual_time and options.replicas > 1
-    has_drill = Need.REQUESTS in needs and options.replicas > 2  # it cuts links if it can
+    may_cut_power = Need.DISK in needs and options.virtual_time and options.nodes > 1
+    has_drill = Need.REQUESTS in needs and options.nodes > 2  # it cuts links if it can
     needs_links = has_link_faults or has_calls or may_cut_power or has_drill
     network = wanted or (system.network(needs) if needs_links else "direct")
     if options.virtual_time and network == "namespaces":
@@ -148,16 +146,16 @@ def available_kinds(
 ) -> list[fault.Kind]:
     """Return those of the kinds that the run can inject. Raises InputError."""
     lacks = _lacks(options, system, network, {need for kind in kinds for need in kind.needs})
-    return [k for k in kinds if options.replicas >= k.nodes_min and not why_not_kind(k, lacks)]
+    return [k for k in kinds if options.nodes >= k.nodes_min and not why_not_kind(k, lacks)]
 
 
 def registry_for(
     options: RunOptions, custom: Sequence[fault.Kind], topology: PlannedTopology
 ) -> dict[str, fault.Kind]:
     """Return every kind of fault that the options can name. Raises InputError."""
-    registry = selection.registry_with(with_parsed(custom, options.nemesis), options.nemesis)
-    names = (*options.nemesis, *options.drawn_faults)
-    return topology.kinds(registry, replace(options, nemesis=names))
+    registry = selection.registry_with(with_parsed(custom, options.faults), options.faults)
+    names = (*options.faults, *options.drawn_faults)
+    return topology.kinds(registry, replace(options, faults=names))
 
 
 def plan_for(
@@ -173,15 +171,15 @@ def plan_for(
     kinds = [name for name in kinds if all(name != each.kind for each in standing)]
     settings = Settings(
         seed=options.seed,
-        nodes=options.replicas,
+        nodes=options.nodes,
         time_limit_s=options.time_limit_s,
-        interval_s=options.nemesis_interval_s,
+        interval_s=options.fault_interval_s,
         timeout_s=timeout_s,
         shuffles=options.mixes_faults,
-        is_dense=SWARM in options.nemesis or bool(options.drawn_faults),
-        named=tuple(name for name in options.nemesis if name in kinds),
+        is_dense=SWARM in options.faults or bool(options.drawn_faults),
+        named=tuple(name for name in options.faults if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
-        is_paced=options.vary and options.nemesis_interval_s is None,
+        is_paced=options.vary and options.fault_interval_s is None,
         may_end_early=not options.progress_within_s,
         trials=options.trials,
         tried=frozenset(Memory(options.already_tried).tries(FAULT)) if options.vary else None,
@@ -226,7 +224,7 @@ def _lacks(
         lacks.setdefault(Need.VIRTUAL_TIME, "it needs virtual time; pass --virtual-time")
     if platform.machine() != "x86_64":
         lacks.setdefault(Need.BREAKPOINTS, "gong can stall threads at locks only on x86-64")
-    if options.replicas < 3:
+    if options.nodes < 3:
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
     # A drill calls the maintenance if there is any, so the declarations must be valid.
     declared = system.declared() if Need.MAINTENANCE in needs or Need.REQUESTS in needs else None
@@ -257,7 +255,7 @@ def lacks_of_network(options: RunOptions, wanted: Kind | None) -> Lacks:
     if wanted == "proxies":
         advice = "pass --network namespaces"
         return {each: f"proxies cannot {each.value}; {advice}" for each in OF_PACKETS}
-    if (wanted == "namespaces" or options.nemesis) and (problem := why_not()):
+    if (wanted == "namespaces" or options.faults) and (problem := why_not()):
         if wanted == "namespaces":
             raise InputError(f"--network namespaces: {problem}")
         return dict.fromkeys(OF_PACKETS, f"network namespaces are required: {problem}")

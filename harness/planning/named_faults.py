@@ -53,9 +53,9 @@ def nemesis_with(required: Sequence[Kind], options: RunOptions) -> tuple[str, ..
     """Return the value of `--faults` that names only these of its faults."""
     names = tuple(kind.name for kind in required)
     if names == options.named_faults:
-        return options.nemesis
+        return options.faults
     if options.mixes_faults:
-        return (*(name for name in options.nemesis if name not in options.named_faults), *names)
+        return (*(name for name in options.faults if name not in options.named_faults), *names)
     return (*names, *(e for e in options.exclusions if any(k.without(e[1:]) for k in required)))
 
 

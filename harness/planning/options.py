@@ -42,6 +42,14 @@ STORE: Final = "gong's own store"
 RUNS: Final = "Runs and their results"
 SECTIONS: Final = (COMMON, LOAD, FAULTS, VERDICT, SERVERS, STORE, RUNS)
 
+OTHER_SPELLINGS: Final = {
+    "nodes": "replicas",
+    "faults": "nemesis",
+    "fault_interval_s": "nemesis_interval_s",
+}
+"""Stored files have these names for the fields. Flags, tests, suites and adapters may use them too."""
+_FIELDS: Final = {other: name for name, other in OTHER_SPELLINGS.items()}
+
 
 @dataclass(frozen=True, slots=True)
 class Option:
@@ -54,8 +62,6 @@ class Option:
     help: str
     flag: str | None = None
     """By default, the flag is the name with hyphens and without the unit."""
-    alias: str | None = None
-    """A second name for the flag, which the help and the manual prefer."""
     metavar: str | None = None
     shown_default: str | None = None
     """How the help describes the default, if the value does not say enough."""
@@ -73,11 +79,10 @@ def option(default: object, section: str, help: str, **more: Any) -> Any:  # noq
 class Options:
     """The options that have the same form in a `gong.Test` and in a stored run."""
 
-    replicas: int = option(
+    nodes: int = option(
         5,
         COMMON,
         "The number of nodes. For gong's own store, it is the number of replicas per shard.",
-        alias="--nodes",
         maximum=15,
     )
     time_limit_s: float = option(
@@ -143,12 +148,11 @@ class Options:
         metavar="LEVEL",
         shown_default="the database's own",
     )
-    nemesis_interval_s: float | None = option(
+    fault_interval_s: float | None = option(
         None,
         FAULTS,
         "Start a fault every S seconds, and end it after half of that time. A killed node "
         "restarts after half a second.",
-        alias="--fault-interval",
         shown_default="lengths vary around the system's failover time",
     )
     start_time: str | None = option(
@@ -323,13 +327,12 @@ class RunOptions(Options):
         "FILE.py:NAME.",
         metavar="NAME",
     )
-    nemesis: tuple[str, ...] = option(
+    faults: tuple[str, ...] = option(
         (),
         COMMON,
         "The faults to inject, in rotation: names from `gong list faults`, or your own as "
         "FILE.py:NAME. `all` stands for most faults that the system and the machine support, and "
         "`swarm` for a few of them, injected densely. `all,-NAME` leaves one out.",
-        alias="--faults",
         metavar="A,B,…",
         shown_default="none",
     )
@@ -408,6 +411,15 @@ class RunOptions(Options):
         values: dict[str, Any] = dict(chosen)
         return cls(**values)
 
+    @classmethod
+    def from_json(cls, stored: Mapping[str, object]) -> Self:
+        """Undo `as_json`. Raises msgspec.ValidationError."""
+        return msgspec.convert(partial_options(stored), cls, dec_hook=lambda kind, text: kind(text))
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the options as a run stores them."""
+        return as_stored(msgspec.to_builtins(self, enc_hook=str))
+
     def as_partial(self) -> "PartialOptions":
         """Return all options in the form in which a job asks for them."""
         return partial_options(asdict(self))
@@ -415,12 +427,12 @@ class RunOptions(Options):
     @property
     def named_faults(self) -> tuple[str, ...]:
         """The faults that were requested by name. A run proves little unless it injects each."""
-        return tuple(n for n in self.nemesis if n not in {ALL, SWARM} and not n.startswith("-"))
+        return tuple(n for n in self.faults if n not in {ALL, SWARM} and not n.startswith("-"))
 
     @property
     def exclusions(self) -> tuple[str, ...]:
-        """The entries of `nemesis` that leave a kind out, each with its minus sign."""
-        return tuple(name for name in self.nemesis if name.startswith("-"))
+        """The entries of `faults` that leave a kind out, each with its minus sign."""
+        return tuple(name for name in self.faults if name.startswith("-"))
 
     @property
     def known_failures(self) -> Sequence[str]:
@@ -436,12 +448,12 @@ class RunOptions(Options):
     @property
     def mixes_faults(self) -> bool:
         """Whether gong chooses the kinds of fault and their order."""
-        return ALL in self.nemesis or SWARM in self.nemesis
+        return ALL in self.faults or SWARM in self.faults
 
     @property
     def limits_downtime(self) -> bool:
         """Whether faults are delayed so that the system serves for half of the run."""
-        return self.mixes_faults and self.nemesis_interval_s is None and not self.vary
+        return self.mixes_faults and self.fault_interval_s is None and not self.vary
 
 
 class PartialOptions(TypedDict, total=False):
@@ -451,7 +463,7 @@ class PartialOptions(TypedDict, total=False):
     rate. Python cannot derive this type from a dataclass, so a test keeps the two in agreement.
     """
 
-    replicas: int
+    nodes: int
     time_limit_s: float
     seed: int
     virtual_time: bool
@@ -461,7 +473,7 @@ class PartialOptions(TypedDict, total=False):
     rate: float | None
     commands: Sequence[str]
     isolation: str | None
-    nemesis_interval_s: float | None
+    fault_interval_s: float | None
     start_time: str | None
     overlap: bool | None
     network: Literal["direct", "proxies", "namespaces"]
@@ -487,7 +499,7 @@ class PartialOptions(TypedDict, total=False):
     tls: bool
     system: str
     workload: str
-    nemesis: str | Sequence[str]
+    faults: str | Sequence[str]
     settings: tuple[str, ...]
     images: str | None
     test: str | None
@@ -516,9 +528,15 @@ class PartialOptions(TypedDict, total=False):
 def partial_options(values: Mapping[str, object]) -> PartialOptions:
     """Copy options whose names are known only at run time, such as those of flags or of a file.
 
-    This checks nothing. `validate` does so later, when the system has said which ranges apply.
+    They may have their other spellings. This checks nothing: `validate` does so later, when the
+    system has said which ranges apply.
     """
-    return cast("PartialOptions", dict(values))
+    return cast("PartialOptions", {_FIELDS.get(name, name): each for name, each in values.items()})
+
+
+def as_stored(options: Mapping[str, object]) -> dict[str, Any]:
+    """Copy options under the names that files have. `partial_options` undoes this."""
+    return {OTHER_SPELLINGS.get(name, name): each for name, each in options.items()}
 
 
 def without(options: PartialOptions, names: Collection[str]) -> PartialOptions:
@@ -533,24 +551,20 @@ OPTIONS: Final[Mapping[str, Option]] = {
 OWN_OPTIONS: Final = tuple(name for name, each in OPTIONS.items() if each.section == STORE)
 
 
-def flag_of(name: str) -> str:
-    """Return the flag of an option under which suites store it."""
-    return OPTIONS[name].flag or f"--{name.removesuffix('_s').replace('_', '-')}"
-
-
 def flags_of(name: str) -> tuple[str, ...]:
     """Return all flags of an option, with the preferred one first."""
-    return tuple(filter(None, (OPTIONS[name].alias, flag_of(name))))
+    if flag := OPTIONS[name].flag:
+        return (flag,)
+    spellings = filter(None, (name, OTHER_SPELLINGS.get(name)))
+    return tuple(f"--{each.removesuffix('_s').replace('_', '-')}" for each in spellings)
 
 
 ALIASES: Final = {
-    alias: name
-    for name in Options.__annotations__
-    for word in [flags_of(name)[0].removeprefix("--").replace("-", "_")]
-    for alias in [f"{word}_s" if name.endswith("_s") else word]
-    if alias != name
+    **{other: name for other, name in _FIELDS.items() if name in Options.__annotations__},
+    "command": "commands",
+    "check_memory_limit": "check_memory_limit_mb",
 }
-"""The fields of `Options` by the other names that follow from their flags, such as `nodes`."""
+"""The fields of `Options` by the other names that `gong.Test` accepts, which follow from their flags."""
 
 
 def validate(given: Mapping[str, Any], *, without_range: Collection[str] = ()) -> None:
@@ -558,7 +572,7 @@ def validate(given: Mapping[str, Any], *, without_range: Collection[str] = ()) -
     for name, value in given.items():
         if name not in TYPES:
             raise InputError(f"there is no option {name}; expected one of {', '.join(TYPES)}")
-        if value is None or (name in {"nemesis", "hosts", "out"} and isinstance(value, str)):
+        if value is None or (name in {"faults", "hosts", "out"} and isinstance(value, str)):
             continue
         try:
             msgspec.convert(value, TYPES[name])

@@ -15,7 +15,7 @@ from gong.harness.planning.situation import Situation
 Faults: TypeAlias = Callable[[Situation], Sequence[str] | None]
 Pick: TypeAlias = Callable[[Sequence[str], Situation], Sequence[str]]
 DrawLoad: TypeAlias = Callable[[Sequence[str], Situation], PartialOptions]
-TIMING: Final = ("nemesis_interval_s", "max_unavailable_s")
+TIMING: Final = ("fault_interval_s", "max_unavailable_s")
 """The options that leave no room for faults with a timing of their own."""
 
 
@@ -29,7 +29,7 @@ class Recipe:
     load: DrawLoad = lambda _faults, _situation: {}
     """Draws the options that suit the run's faults, such as its rate and its length."""
     pick: Pick = lambda faults, _: faults
-    """Draws the kinds of one run. If there are none, the run injects whatever `nemesis` says."""
+    """Draws the kinds of one run. If there are none, the run injects whatever `faults` says."""
     schedule: Planner | None = None
     """Puts the faults in order. By default, they take turns."""
     options: PartialOptions = field(default_factory=PartialOptions)

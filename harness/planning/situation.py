@@ -42,12 +42,12 @@ class Situation:
     @property
     def last_drill(self) -> LastDrill | None:
         """The last run with the same recipe and size, if that is a drill."""
-        return self.choices.memory.drills.get(self.recipe, {}).get(self.options.replicas)
+        return self.choices.memory.drills.get(self.recipe, {}).get(self.options.nodes)
 
     @property
     def layout(self) -> Layout:
         """The roles of the nodes."""
-        return self.draft.system.topology.layout(self.options.replicas)
+        return self.draft.system.topology.layout(self.options.nodes)
 
     @property
     def choices(self) -> Choices:
@@ -68,7 +68,7 @@ class Situation:
     def spreads_named(self) -> bool:
         """Whether other runs share the named faults with this one."""
         # If an adapter recommends some faults, they are meant for one run.
-        is_for_all_runs = "nemesis" in self.draft.given or self.options.mixes_faults
+        is_for_all_runs = "faults" in self.draft.given or self.options.mixes_faults
         return is_for_all_runs and self.choices.memory.is_search
 
     @property
@@ -134,7 +134,7 @@ def situation_of(draft: Draft, mix: str) -> Situation:
         allowed = _available(wanted, draft, options)
         usual = [kind for kind in allowed if kind.name in in_mix]
         draft.choices.note(FAULT, [kind.name for kind in usual])
-        if options.replicas == 1 < max(draft.sizes, default=1):
+        if options.nodes == 1 < max(draft.sizes, default=1):
             named = []  # they may presume that other nodes take over
     return Situation(
         draft=draft,

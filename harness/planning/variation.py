@@ -36,10 +36,10 @@ def varied(
     faults = recipe.pick(recipe.faults(situation) or (), situation)
     drawn = PartialOptions(drawn_faults=tuple(faults))
     if situation.options.named_faults:
-        drawn["nemesis"] = nemesis_with(required, situation.options)
+        drawn["faults"] = nemesis_with(required, situation.options)
     drawn |= recipe.options | recipe.load(faults, situation)
     # A recipe may narrow the faults and add settings, but it overrules no other option of the user.
-    drawn = without(drawn, given.keys() - {"nemesis", "settings"})
+    drawn = without(drawn, given.keys() - {"faults", "settings"})
     return draft.chosen | drawn | {"choices": tuple(draft.choices.made.items())}
 
 

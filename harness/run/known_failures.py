@@ -181,7 +181,7 @@ class KnownFailures:
         """
         earlier = [each for each in faults if each.start < failure.seen_at]
         active = [each for each in earlier if each.end >= failure.since]
-        if active or self.run.options.replicas == 1:
+        if active or self.run.options.nodes == 1:
             return active
         return [each for each in earlier if failure.since < calm_since([each], failure.since)]
 
@@ -200,7 +200,7 @@ class KnownFailures:
 
     def _faults_of(self, declaration: Declaration) -> list[Fault]:
         """Return the faults of the run that a declaration names, unless they affected nothing."""
-        layout = self.run.topology.layout(self.run.options.replicas)
+        layout = self.run.topology.layout(self.run.options.nodes)
         roles = {name: layout.role_of(node) for node, name in enumerate(layout.names, start=1)}
         found = []
         for fault in self.run.timeline.faults:

@@ -128,8 +128,7 @@ def refuse_misplaced_call(name: str) -> None:
 def job_for(test: Test, changed: Test, changes: Iterable[str]) -> Job:
     """Return the job that names `test`, and turns it into `changed` by replacing these fields."""
     fields = [ALIASES.get(name, name) for name in changes]
-    names = {"nemesis" if name == "faults" else name for name in fields}
-    given = without(changed.options, changed.options.keys() - names)
+    given = without(changed.options, changed.options.keys() - {*fields})
     given["test"] = _reference_for(test, changed)
     kept = {fault.name for fault in changed.own_faults}
     return Job(

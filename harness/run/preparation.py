@@ -133,7 +133,7 @@ def bind(spec: RunSpec, system: SystemFactory) -> PreparedRun:
     options = spec.options
     registry = registry_for(options, system.test.own_faults, system.topology)
     plan = upgraded(spec.plan, registry)
-    registry = with_needs_of(plan, registry, options.replicas)
+    registry = with_needs_of(plan, registry, options.nodes)
     return PreparedRun(
         test=system.test,
         options=options,
@@ -232,10 +232,10 @@ def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> Pre
 
 def _keeps_options(stored: RunOptions, options: RunOptions, given: Mapping[str, Any]) -> bool:
     """Return whether the options that a replay was given leave those of its run as they were."""
-    compared = given.keys() - {"out", "test", "nemesis", "images"}
+    compared = given.keys() - {"out", "test", "faults", "images"}
     return (
         all(getattr(options, name) == getattr(stored, name) for name in compared)
-        and fault_names(given.get("nemesis", stored.nemesis)) == fault_names(stored.nemesis)
+        and fault_names(given.get("faults", stored.faults)) == fault_names(stored.faults)
         and options.test == stored.test
         and options.image_ids == stored.image_ids
     )
@@ -246,7 +246,7 @@ def _refuse_misspelt_failures(run: PreparedRun) -> None:
     if not options.known_failures:
         return
     model = model_of(workload) if workload else None
-    layout = run.system.topology.layout(options.replicas)
+    layout = run.system.topology.layout(options.nodes)
     kinds = [*KINDS, *registry_for(options, run.test.own_faults, run.system.topology)]
     vocabulary = Vocabulary(
         faults=[*kinds, *(re.split("[:@]", each)[0] for each in kinds), *ACTIONS],

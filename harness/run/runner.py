@@ -145,7 +145,7 @@ def _header_of(run: PreparedRun) -> dict[str, Any]:
         "system": options.system,
         "clients": options.clients,
         "concurrency": options.clients + 1,
-        "nemesis": list(options.nemesis),
+        "nemesis": list(options.faults),
         **run.system.header(options),
     }
     if options.virtual_time:
@@ -259,7 +259,7 @@ class _Run:
             interval_s=0.0,  # the plan gives the lengths
             random=stream(context.options.seed, "faults"),
             fault_stats=context.fault_stats,
-            processes=context.options.replicas,
+            processes=context.options.nodes,
             disks=testbed.disks,
             clocks=testbed.clocks,
             maintenance=context.options.maintenance,

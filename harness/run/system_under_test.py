@@ -220,11 +220,11 @@ class SystemFactory(ABC):
 
     def node_names(self, options: RunOptions) -> Sequence[str]:
         """Return the names of the nodes, which are also those of their data directories."""
-        return self.topology.layout(options.replicas).names
+        return self.topology.layout(options.nodes).names
 
     def describe(self, options: RunOptions) -> str:
         """Name the system for the summary of a run."""
-        return f"{options.system}, {count_of(options.replicas, 'node')}"
+        return f"{options.system}, {count_of(options.nodes, 'node')}"
 
     @abstractmethod
     def header(self, options: RunOptions) -> Mapping[str, Any]:
@@ -246,7 +246,7 @@ class SystemFactory(ABC):
 
     def _secrets_among(self, variables: Iterable[Variable], options: RunOptions) -> list[str]:
         """A part of the name of a node or a fault is no secret, because gong has to find those again."""
-        names = " ".join((*self.node_names(options), *options.nemesis))
+        names = " ".join((*self.node_names(options), *options.faults))
         return [each for each in secrets_among(variables) if each not in names]
 
     def reusable_set_up(self) -> ReusableSetUp:

@@ -78,7 +78,7 @@ class Topology:
 
     def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
         """Return the kinds of fault as they apply to these nodes. Raises InputError."""
-        refuse_aimed(options.nemesis, kinds, options.system)
+        refuse_aimed(options.faults, kinds, options.system)
         return kinds
 
     def plan(self, names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
@@ -99,8 +99,8 @@ class Topology:
         """Return the number of spare clients, which can read from a node that a fault has cut off."""
         # Without reads, standby clients would mostly add operations with unknown outcomes.
         has_reads = any(map(workload.accesses.is_read, workload.operations))
-        is_useful = options.nemesis and workload.any_client and has_reads
-        return STANDBYS_PER_NODE * options.replicas if is_useful else 0
+        is_useful = options.faults and workload.any_client and has_reads
+        return STANDBYS_PER_NODE * options.nodes if is_useful else 0
 
     def heal_limits(self, system: System) -> HealLimits:
         """Return how long the nodes may take to recover."""

@@ -207,7 +207,7 @@ def _ended_run(
         observed=dataclasses.replace(observed, faults=faults),
         log_patterns=run.system.log_patterns,
         topology=run.system.topology,
-        nodes=run.system.node_names(options)[: options.replicas],
+        nodes=run.system.node_names(options)[: options.nodes],
         history=history,
         verdict=with_stalls(verdict, history),
         checked=checked,
@@ -253,7 +253,7 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
         signature = signature_of_read(run.verdict.counterexample, run.timeline, model)
         result = replace(result, signature=signature)
     elif result.counterexample and (workload := run.test.own_workload):
-        nodes = run.topology.layout(run.options.replicas)
+        nodes = run.topology.layout(run.options.nodes)
         roles = {name: nodes.role_of(node) for node, name in enumerate(nodes.names, start=1)}
         signature = signature_of(result.anomaly, run.history, workload.invariants, story, roles)
         result = replace(result, signature=signature)
@@ -356,7 +356,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         healing_s=round(observed.healing.healing_s, 3),
         throughput=round(figures.overall.throughput, 1),
         latency_ms=_latency_of(figures),
-        cluster_size=run.options.replicas,
+        cluster_size=run.options.nodes,
         restarts=sum(len(fault.nodes) for fault in run.timeline.faults if fault.is_crash),
         leader_changes=figures.leader_changes,
         faults=stats.faults,

@@ -14,7 +14,14 @@ from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.formatting.terminal import echo
 from gong.harness.planning.constraints import omitted_faults, ruled_out, situations_of
 from gong.harness.planning.faults import registry_for
-from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of, without
+from gong.harness.planning.options import (
+    OPTIONS,
+    PartialOptions,
+    RunOptions,
+    as_stored,
+    flags_of,
+    without,
+)
 from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
@@ -35,7 +42,7 @@ from gong.harness.search.stored import Origin, StoredFailure, without_settings
 from gong.harness.virtual.shell import unlike_the_run
 from gong.harness.virtual.supervisor import environment
 
-_OF_THE_STEPS: Final = ("seed", "time_limit_s", "nemesis")
+_OF_THE_STEPS: Final = ("seed", "time_limit_s", "faults")
 """A stored failure keeps these options even if the search was given others."""
 _NO_TERMS: Final = ("seed", "out", "test")
 """These options may differ between the searches of a round. The record itself knows its test."""
@@ -102,7 +109,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
     """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
     test = test or load_test(job)
     chosen = test.options | job.options
-    faults = fault_names(chosen.get("nemesis", ()))
+    faults = fault_names(chosen.get("faults", ()))
     if (needs_virtual_time(faults) or chosen.get("start_time")) and "virtual_time" not in chosen:
         job, chosen = job.with_options(virtual_time=True), chosen | {"virtual_time": True}
     run, why = prepare_job(job, test), None
@@ -118,7 +125,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
     search = given | {"virtual_time": run.options.virtual_time}
     machine = MachineLimits()
     if chosen.get("vary"):
-        largest = max(situations_of(search, system), key=lambda each: each.options.replicas)
+        largest = max(situations_of(search, system), key=lambda each: each.options.nodes)
         machine = limits_of(largest, why)
     trial = Trial(
         machine=machine,
@@ -128,7 +135,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
         why_real_time=why,
         may_use_real_time=is_open,
         has_time_limit="time_limit_s" in chosen or not chosen.get("vary"),
-        terms=repr(sorted(without(given, _NO_TERMS).items())),
+        terms=repr(sorted(as_stored(without(given, _NO_TERMS)).items())),
         origin=(origin := origin_of(run, chosen)),
         known_doubts=run.system.known_doubts,
         known_failures=run.options.known_failures,
@@ -216,13 +223,11 @@ def origin_of(run: PreparedRun, chosen: PartialOptions) -> Origin:
         name = f"{MAELSTROM} {options.workload}"
     else:
         name = Path(options.system).name
-    faults = [
-        Path(n).name if is_reference(n) else n for n in fault_names(chosen.get("nemesis", ()))
-    ]
+    faults = [Path(n).name if is_reference(n) else n for n in fault_names(chosen.get("faults", ()))]
     fixed = run.system.recommended | chosen
     return Origin(
         test=name,
-        faults=tuple(faults) if "nemesis" in chosen else None,
+        faults=tuple(faults) if "faults" in chosen else None,
         settings=settings_of(RunOptions(settings=fixed.get("settings", ()))),
         has_isolation="isolation" in fixed,
         secrets=run.secrets.values,
@@ -240,13 +245,13 @@ def _require_suitable(
     if is_own and origin.faults in {None, failure.faults}:
         return
     # The run may have drawn only some of the faults, or none.
-    usual = system.recommended.get("nemesis", system.varied_faults)
-    if "nemesis" not in given and options.mixes_faults:
-        usual = options.nemesis
-    options = system.configure(given | {"nemesis": given.get("nemesis", usual)})
+    usual = system.recommended.get("faults", system.varied_faults)
+    if "faults" not in given and options.mixes_faults:
+        usual = options.faults
+    options = system.configure(given | {"faults": given.get("faults", usual)})
     registry = registry_for(options, run.test.own_faults, system.topology)
-    allowed = {*requested(options.nemesis, registry), *run.kinds}
-    left_out = [e[1:] for e in options.exclusions if e not in failure.options.get("nemesis", ())]
+    allowed = {*requested(options.faults, registry), *run.kinds}
+    left_out = [e[1:] for e in options.exclusions if e not in failure.options.get("faults", ())]
     for step in failure.steps:
         if step.kind not in allowed:
             raise InputError(f"it needs {step.kind}, which this search does not inject")
@@ -264,5 +269,5 @@ def _fitted(failure: StoredFailure, chosen: PartialOptions, origin: Origin) -> S
     )
     if failure.test != origin.test:
         options.pop("isolation", None)
-    files = tuple(filter(is_reference, fault_names(chosen.get("nemesis", ()))))
+    files = tuple(filter(is_reference, fault_names(chosen.get("faults", ()))))
     return replace(failure, options={"drawn_faults": (), "fault_files": files, **options})

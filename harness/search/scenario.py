@@ -168,7 +168,7 @@ def job_with_same_kinds(scenario: Scenario, usual: Job) -> Job | None:
         for name, value in stored.items()
         if name in (OPTIONS.keys() - _OF_ONE_RUN) | {"workload_file", "fault_files"}
     }
-    kept["nemesis"] = (*kinds, *(each for each in stored["nemesis"] if each.startswith("-")))
+    kept["faults"] = (*kinds, *(each for each in stored["faults"] if each.startswith("-")))
     experience = Experience(assignment=Assignment(recipe="storm"))
     options = usual.options | partial_options(kept)
     return replace(usual, options=options, experience=experience, lists_skipped_faults=False)

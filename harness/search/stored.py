@@ -18,7 +18,17 @@ from msgspec.structs import asdict, replace
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Moment
 from gong.harness.files.stored_json import read_json
-from gong.harness.planning.options import OPTIONS, RUNS, SERVERS, STORE, TYPES, VERDICT, validate
+from gong.harness.planning.options import (
+    OPTIONS,
+    RUNS,
+    SERVERS,
+    STORE,
+    TYPES,
+    VERDICT,
+    as_stored,
+    partial_options,
+    validate,
+)
 from gong.harness.search.scenario import Scenario
 
 _NOT_STORED: Final = {
@@ -60,6 +70,7 @@ def read_failures(folder: Path) -> dict[Path, StoredFailure]:
     found = {}
     for path in sorted(folder.glob("[!.]*.json")):
         failure = read_json(path, StoredFailure, expected="a failure as a search stores it")
+        failure = replace(failure, options=dict(partial_options(failure.options)))
         with as_input_error(InputError, where=str(path)):
             if others := sorted(failure.options.keys() & _NOT_STORED - {"virtual_time"}):
                 raise InputError(f"a failure cannot set {others[0]}; give that to the search")
@@ -76,7 +87,7 @@ def store_failure(folder: Path, scenario: Scenario, origin: Origin) -> Path:
         options["virtual_time"] = False
     if origin.has_isolation:
         del options["isolation"]
-    options = {name: value for name, value in options.items() if value not in (None, ())}
+    options = as_stored({name: each for name, each in options.items() if each not in (None, ())})
     scenario = _without_private_text(replace(scenario, options=options), _private(origin))
     failure = StoredFailure(version=1, test=origin.test, faults=origin.faults, **asdict(scenario))
     first = dict.fromkeys(("version", "test"))

@@ -85,7 +85,7 @@ class OwnReplicas(SystemFactory):
             )
         with as_input_error(UnknownProtocol, where="--protocol"):
             find_protocol(options.protocol)
-        check_layout(options.protocol, options.replicas, options.shards, options.coordination)
+        check_layout(options.protocol, options.nodes, options.shards, options.coordination)
         if options.tls and (problem := certificates.why_not()):
             raise InputError(f"--tls: {problem}")
         return options
@@ -122,18 +122,18 @@ class OwnReplicas(SystemFactory):
 
     def node_names(self, options: RunOptions) -> Sequence[str]:
         """Return the names of the replicas of all shards."""
-        return [f"replica-{n}" for n in range(1, options.replicas * options.shards + 1)]
+        return [f"replica-{n}" for n in range(1, options.nodes * options.shards + 1)]
 
     def describe(self, options: RunOptions) -> str:
         """Say that this is not the user's system, in case they forgot to name that."""
-        return f"gong's own store, {count_of(options.replicas, 'replica')} of {options.protocol}"
+        return f"gong's own store, {count_of(options.nodes, 'replica')} of {options.protocol}"
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Return the fields that describe the cluster and its guarantee."""
         said: dict[str, Any] = {
             "model": checked_as(self.test.own_workload or "kv"),
             "protocol": options.protocol,
-            "replicas": options.replicas,
+            "replicas": options.nodes,
         }
         if options.shards > 1:
             said["shards"] = options.shards
@@ -150,17 +150,17 @@ class OwnReplicas(SystemFactory):
         options, open_links = context.options, nullcontext[Network | None](None)
         if options.network != "direct":
             open_links = open_network(  # type: ignore[assignment]
-                options.network, nodes=options.replicas, random=stream(options.seed, "network")
+                options.network, nodes=options.nodes, random=stream(options.seed, "network")
             )
         async with (
             open_links as network,
             open_cluster(
-                replicas=options.replicas,
+                replicas=options.nodes,
                 shards=options.shards,
                 protocol=options.protocol,
                 coordination=options.coordination,
                 timing=timing_of(
-                    replicas=options.replicas * options.shards, protocol=options.protocol
+                    replicas=options.nodes * options.shards, protocol=options.protocol
                 ),
                 directory=context.directory.path,
                 # The name and the ports must not depend on the seed. Otherwise, two concurrent runs
@@ -329,7 +329,7 @@ class _Own:
         shards = self._local.shards
         if self._local.config.rules.has_leader:
             return await self._read_keys(shards)
-        for place in range(self._options.replicas):
+        for place in range(self._options.nodes):
             alone = [[addresses[place]] for addresses in shards]
             if problem := await self._read_keys(alone):
                 return f"replica {place + 1}: {problem}"

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from gong.harness.errors import InputError
 from gong.harness.formatting.secret_values import Secrets, masking_errors, secrets_among
-from gong.harness.planning.options import OPTIONS, flag_of
+from gong.harness.planning.options import OTHER_SPELLINGS, flags_of
 from gong.node.errors import ConfigError
 from gong.node.toml import read_toml
 
@@ -22,8 +22,8 @@ Table: TypeAlias = Mapping[str, Scalar | list[Scalar | list[Scalar]]]
 """Options of `gong run` by their long names. A list has one value for each cell."""
 
 CELLS_MAX: Final = 10_000
-ALIASES: Final = {each.alias[2:]: flag_of(name)[2:] for name, each in OPTIONS.items() if each.alias}
-"""For each alias of an option, the name that cells use, so that their names do not depend on it."""
+ALIASES: Final = {first[2:]: other[2:] for first, other in map(flags_of, OTHER_SPELLINGS)}
+"""For an option with two flags, the one that cells have, because stored suites go by their names."""
 _NAMED_BY_VALUE: Final = ("test", "system", "workload", "nemesis")
 
 

@@ -169,7 +169,7 @@ class ManualFaults:
         if kind is None or not issubclass(kind if isinstance(kind, type) else type(kind), Fault):
             raise Misuse(f"{fault!r} is not a gong.Fault or one of {', '.join(KINDS)}")
         name = fault if isinstance(fault, str) else kind.name
-        options = replace(self._options, nemesis=(name,))
+        options = replace(self._options, faults=(name,))
         custom = [] if KINDS.get(kind.name) is type(kind) else [kind]
         try:
             select = partial(select_faults, options, self._system, custom=custom)

@@ -233,7 +233,7 @@ class RunningSystem(ManualFaults):
             shared.options,
             clients=clients,
             rate=rate,
-            nemesis=(_BY_HAND,),
+            faults=(_BY_HAND,),
             consistency=level or self.recording.consistency,
             seed=shared.options.seed + self._processes.start,
         )

@@ -204,7 +204,7 @@ class Systems:
         if problem := (disks and why_no_disks(out)) or (clocks and why_no_clocks()):
             pytest.skip(problem)
         given = {
-            "replicas": nodes,
+            "nodes": nodes,
             "network": None if network == "direct" else network,
             "disk_model": disks if isinstance(disks, str) else None,
             "hosts": hosts,

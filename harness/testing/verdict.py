@@ -129,7 +129,7 @@ class ManualRun:
         history = self._store_history()
         observed = self._observed(has_failed=has_failed)
         # Each fault was asked for by name. Without a load, none can interrupt a request.
-        options = replace(self.context.options, nemesis=tuple(observed.faults.faults))
+        options = replace(self.context.options, faults=tuple(observed.faults.faults))
         known = [*options.known_failures, *self.recording.known_failures]
         options = replace(options, known_failure=tuple(known))
         options = options if self.workload else replace(options, clients=0)
@@ -191,7 +191,7 @@ class ManualRun:
             "model": model_name(recording.model) or UNNAMED,
             "consistency": recording.consistency,
             "seed": self.context.options.seed,
-            "nodes": self.context.options.replicas,
+            "nodes": self.context.options.nodes,
         }
         history = replace(history, header={**history.header, **named})
         try:

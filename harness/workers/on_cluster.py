@@ -43,7 +43,7 @@ def names_in(job: Job) -> list[str]:
     """Return the names in a job that may refer to the user's files."""
     options = job.options
     names = [options.get(option) for option in _MAY_NAME_FILES]
-    return [*filter(None, names), *fault_names(options.get("nemesis", ()))]
+    return [*filter(None, names), *fault_names(options.get("faults", ()))]
 
 
 def portable_job(job: Job) -> Job:
@@ -52,8 +52,8 @@ def portable_job(job: Job) -> Job:
     for option in _MAY_NAME_FILES:
         if name := options.get(option):
             options[option] = portable(name)[0]
-    if faults := fault_names(options.get("nemesis", ())):
-        options["nemesis"] = tuple(portable(name)[0] for name in faults)
+    if faults := fault_names(options.get("faults", ())):
+        options["faults"] = tuple(portable(name)[0] for name in faults)
     return replace(job, options=options)
 
 

@@ -38,7 +38,7 @@ TESTS = {
 def line_of(run):
     options, faults = run.options, ", ".join(dict.fromkeys(kinds_in_time(run)))
     length = f"{options.trials} trials" if options.trials else f"{options.time_limit_s:g} s"
-    load = f"{options.replicas:>5} {options.clients:>7} {options.rate:>5g} {length:>10}"
+    load = f"{options.nodes:>5} {options.clients:>7} {options.rate:>5g} {length:>10}"
     return f"{recipe(run):<24}{load}  {faults or 'none'}\n"
 
 

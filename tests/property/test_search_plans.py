@@ -48,7 +48,7 @@ FIXED = {
     "time_limit_s": st.sampled_from([5.0, 20.0, 90.0]),
     "rate": st.sampled_from([3.0, 50.0]),
     "clients": st.just(7),
-    "nemesis_interval_s": st.just(2.0),
+    "fault_interval_s": st.just(2.0),
     "max_unavailable_s": st.just(9.0),
     "virtual_time": st.just(False),
 }
@@ -117,7 +117,7 @@ def test_each_recipe_is_possible_or_reported_with_a_given_flag(case):
     free = replace(case, named=(), left_out=(), has_all=True, fixed={})
     ruled_out, possible = case.ruled_out(), case.possible()
     assert free.possible() - possible == ruled_out.keys()
-    words = {"nemesis_interval_s": "fault-interval", "virtual_time": "no-virtual-time"}
+    words = {"fault_interval_s": "fault-interval", "virtual_time": "no-virtual-time"}
     flags = {f"--{words.get(n, n.removesuffix('_s').replace('_', '-'))}" for n in case.fixed}
     assert {flag for each in ruled_out.values() for flag in each.split(", ")} <= {
         *flags,

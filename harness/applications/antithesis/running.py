@@ -134,7 +134,7 @@ class TemplateRun(ClusterRun):
         if self._is_prepared:
             context.progress.count(is_ok=True, is_unknown=False)  # faults wait for a success
             # A singleton may end within moments, so it waits for the first fault.
-            delay_s = options.time_limit_s / 3 if options.nemesis else 0
+            delay_s = options.time_limit_s / 3 if options.faults else 0
             load = load_of(
                 self._commands,
                 self._pace,
@@ -154,7 +154,7 @@ class TemplateRun(ClusterRun):
                 )
             # `check_commands` says which of them never succeeded.
             self._loaded = replace(self._loaded, asked=())
-        if options.nemesis:
+        if options.faults:
             await self.control.stop.wait()
 
     def stop_loading(self) -> None:

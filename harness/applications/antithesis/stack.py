@@ -41,7 +41,7 @@ class TemplateStack(Stack):
     _has_peers = True
     recommended: ClassVar[Mapping[str, object]] = {
         # A harness expects lost and late responses, but no proxy that answers in a server's place.
-        "nemesis": ("all", "-http-errors"),
+        "faults": ("all", "-http-errors"),
         "clients": 4,
         "rate": 0.5,  # a command often needs a CPU second, just to start its interpreter
         "time_limit_s": 30.0,

@@ -53,7 +53,7 @@ class Application(Topology):
 
     def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
         """Aim the faults at roles and links."""
-        return kinds_of_stack(self._system.layout, kinds, options.nemesis)
+        return kinds_of_stack(self._system.layout, kinds, options.faults)
 
     def plan(self, names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
         """Return faults that take turns, some of which outlast the leases."""

@@ -71,7 +71,7 @@ class Stacked(Adapted):
         for name, problem in _REFUSED.items():
             if given.get(name):
                 raise InputError(problem)
-        if given.get("replicas", self.adapter.nodes) != self.adapter.nodes:
+        if given.get("nodes", self.adapter.nodes) != self.adapter.nodes:
             raise InputError("--nodes: the `count` of each service decides the size of a stack")
         # Only the user knows whether the services keep all that their set-up has done on disk.
         given = PartialOptions(start_from="migrations") | given
@@ -138,7 +138,7 @@ class Stacked(Adapted):
         """Name the file of the test, if it has one, and the roles."""
         roles = ", ".join(
             role if len(nodes) == 1 else f"{role} ({len(nodes)})"
-            for role, nodes in self.topology.layout(options.replicas).roles.items()
+            for role, nodes in self.topology.layout(options.nodes).roles.items()
         )
         if options.test in {None, UNNAMED, PYTEST}:
             return roles
@@ -146,7 +146,7 @@ class Stacked(Adapted):
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Add the names of each role's nodes, and those of the dependencies."""
-        layout = self.topology.layout(options.replicas)
+        layout = self.topology.layout(options.nodes)
         roles = {role: [layout.names[n - 1] for n in nodes] for role, nodes in layout.roles.items()}
         return {
             **super().header(options),

@@ -52,7 +52,7 @@ class StackRun(AdapterRun):
         """Run the load. Without faults, virtual time lets gong wait on for requests that time out."""
         self._received_before = count_records(self.cluster, self._stack)
         options = self._context.options
-        if options.nemesis or not options.virtual_time:
+        if options.faults or not options.virtual_time:
             self._loaded = await self._load_until_failure()
             return
         overdue = self._stack._overdue  # noqa: SLF001

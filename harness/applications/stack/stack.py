@@ -94,7 +94,7 @@ class Stack(WithRoles, Configurable):
     """Whether `from_compose` treats all services alike, whatever their names and images suggest."""
     runs_remotely = False
     recommended: ClassVar[Mapping[str, object]] = {
-        "nemesis": ("all",),
+        "faults": ("all",),
         "clients": 6,
         "rate": 5.0,  # workers usually take much longer for a job than an API takes to accept it
         "time_limit_s": 60.0,

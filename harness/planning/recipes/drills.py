@@ -63,7 +63,7 @@ def with_keys(situation: Situation) -> list[str]:
 
 def _trials(situation: Situation, operations: int, seconds: float, *, starts: int = 0) -> int:
     """Return how many trials of this size a run can afford."""
-    costs, nodes = situation.choices.memory.costs, situation.options.replicas
+    costs, nodes = situation.choices.memory.costs, situation.options.nodes
     trial_s = costs.of(operations=operations, starts=starts, node_seconds=nodes * seconds)
     if last := situation.last_drill:
         trial_s = last.trial_s or trial_s
@@ -89,7 +89,7 @@ def _standing_in(drill: str, left_out: Sequence[str], situation: Situation) -> P
     if not situation.names_all_faults or situation.required:
         return {}
     names = nemesis_with([situation.registry[drill]], situation.options)
-    return {"nemesis": tuple(dict.fromkeys((*names, *(f"-{name}" for name in left_out))))}
+    return {"faults": tuple(dict.fromkeys((*names, *(f"-{name}" for name in left_out))))}
 
 
 def of_quorums(situation: Situation) -> list[str] | None:
@@ -108,7 +108,7 @@ def thin_quorums(faults: Sequence[str], situation: Situation) -> PartialOptions:
     left_out = [kind.name for kind in resets if kind not in situation.named]
     drawn = profile(faults, situation) | _standing_in(faults[0], left_out, situation)
     trials = min(_trials(situation, 25 * STEPS, _TRIAL_S), 4)  # one of each style
-    keys = 2 * situation.options.replicas * STEPS * trials
+    keys = 2 * situation.options.nodes * STEPS * trials
     return _sized(drawn, situation, trials, length_s=3 * _TRIAL_S * trials, keys=keys)
 
 
@@ -120,7 +120,7 @@ def of_storms(situation: Situation) -> list[str] | None:
     is_allowed = drill in situation.allowed
     if situation.names_all_faults:
         is_allowed = bool(situation.available([drill]))
-    is_useful = situation.options.replicas > 1 and len(_kinds_of_storms(situation)) > 1
+    is_useful = situation.options.nodes > 1 and len(_kinds_of_storms(situation)) > 1
     return [drill.name] if is_allowed and is_useful else None
 
 
@@ -237,7 +237,7 @@ def _has_suitable_survey(last: LastDrill, situation: Situation) -> bool:
 def housekeeping(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Spend the allowance mostly on writes and on waiting, and more in each further run."""
     growth = 1 + situation.turn % _SIZES
-    costs, nodes = situation.choices.memory.costs, situation.options.replicas
+    costs, nodes = situation.choices.memory.costs, situation.options.nodes
     idle_s = min(_IDLE_MAX_S, growth / 4 * costs.allowance_s(nodes) / (nodes * costs.node_second_s))
     trials = min(growth * _trials(situation, 36 * BATCH * _LARGE, 4 * FAILOVER_S, starts=8), 60)
     # The trials write as much again in order to reach the points of the survey.
@@ -257,7 +257,7 @@ def bulk_data(faults: Sequence[str], situation: Situation) -> PartialOptions:
 def _writes(situation: Situation, allowances: float) -> float:
     """Return how many writes so many runs can afford. A read follows every second write."""
     costs = situation.choices.memory.costs
-    return allowances * costs.allowance_s(situation.options.replicas) / (1.5 * costs.operation_s)
+    return allowances * costs.allowance_s(situation.options.nodes) / (1.5 * costs.operation_s)
 
 
 def _at_points(

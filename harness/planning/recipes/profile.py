@@ -47,7 +47,7 @@ class Profile:
         kinds = [*situation.required, *(situation.registry[name] for name in faults)]
         drawn = PartialOptions(drawn_faults=tuple(faults))
         if not kinds and situation.mix:
-            drawn["nemesis"] = ()
+            drawn["faults"] = ()
         if self.has_all_settings:
             drawn |= draft.settings_with(1.0)
         drawn |= self._load(kinds, situation)
@@ -71,7 +71,7 @@ class Profile:
         # A recommendation may be a limit of the system, but its length suits only its own faults.
         fixed = draft.chosen.keys() | (draft.recommended.keys() - {"time_limit_s"})
         rate, length_s = _rate_and_length(ranges, kinds, situation, fixed)
-        clients, keys = options.replicas * random.choice(self.clients), random.choice(ranges.keys)
+        clients, keys = options.nodes * random.choice(self.clients), random.choice(ranges.keys)
         drawn = PartialOptions(rate=rate, time_limit_s=length_s, clients=clients, keys=keys)
         if "keys" not in fixed:  # the write-once keys come on top of these
             actual = options.rate if "rate" in fixed else rate
@@ -102,7 +102,7 @@ def _rate_and_length(
     if not choices.memory.is_search:
         return Load(rate, length_s)
     costs, wanted_s = choices.memory.costs, length_s
-    for_start = costs.stretch(options.replicas)
+    for_start = costs.stretch(options.nodes)
     if "time_limit_s" not in fixed and not profile.is_length_fixed:
         wanted_s = float(round(length_s * max(for_start, situation.assignment.stretch)))
     if for_start > 1:  # a run that is cut down would mostly pay for its start
@@ -110,7 +110,7 @@ def _rate_and_length(
     load = costs.fit(
         Load(rate, wanted_s),
         least=Load(float(rate_min), float(min(length_min_s, length_s))),
-        nodes=options.replicas,
+        nodes=options.nodes,
         has_restarts=any(Need.KILL in kind.needs for kind in kinds),
     )
     if for_start > 1 and load.length_s > length_s:

@@ -104,7 +104,7 @@ def _kill_and_partition(situation: Situation) -> list[str] | None:
     """Return a kill and a partition, which hit the leader if they can."""
     names = [name for name in _OF_THE_LEADER if situation.allows(name)]
     names += situation.in_mix(is_basic)
-    if situation.options.replicas == 1 and situation.allows("power-cut"):
+    if situation.options.nodes == 1 and situation.allows("power-cut"):
         names.append("power-cut")  # no other node has the writes that it has not synced
     by_need: dict[object, str] = {}
     for name in names:
@@ -113,7 +113,7 @@ def _kill_and_partition(situation: Situation) -> list[str] | None:
 
 
 def _first_load(faults: Sequence[str], situation: Situation) -> PartialOptions:
-    has_failovers = situation.options.replicas > 1
+    has_failovers = situation.options.nodes > 1
     return _light(rate=(20, 30), length_s=10 if has_failovers else 6)(faults, situation)
 
 
@@ -139,7 +139,7 @@ def _outages_and_election(situation: Situation) -> list[str] | None:
     outages = [k for k in situation.mix if Placement.ON_FOLLOWER in k.placement]
     elections = [kind for kind in situation.mix if kind.role is Role.LEADER]
     if situation.in_mix(lambda kind: kind.role is Role.SPLIT):
-        kinds, nemesis = situation.registry.values(), situation.options.nemesis
+        kinds, nemesis = situation.registry.values(), situation.options.faults
         stars = [kind for kind in kinds if Placement.AFTER_CATCHING_UP in kind.placement]
         elections[:0] = situation.available([k for k in stars if not is_left_out(k, nemesis)])
     return [kind.name for kind in (*outages, elections[0])] if outages and elections else None
@@ -158,7 +158,7 @@ def _contention(stalls: Sequence[str], situation: Situation) -> PartialOptions:
 
 def _kill_of_all_nodes(situation: Situation) -> str:
     """After a kill of one node, the other replicas would usually hide what it has stored."""
-    return "kill-all" if situation.options.replicas > 1 else "kill"
+    return "kill-all" if situation.options.nodes > 1 else "kill"
 
 
 def _has_several_calls(situation: Situation) -> bool:
@@ -186,7 +186,7 @@ def _with_failovers(faults: Sequence[str], situation: Situation) -> Sequence[str
 
 def _load_for_upgrade(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Give each node one trial with all of the faults. The run ends with the last trial."""
-    trials = situation.options.replicas
+    trials = situation.options.nodes
     fault_count = trials * len(faults)
     usual_s = FAILOVER_S + fault_count * LONG[1] * FAILOVER_S
     profile = Profile(
@@ -242,7 +242,7 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     _swarm("progress",
            faults=any_that(lambda k: is_ordinary(k) and k.role is Role.NODE and k.is_confined),
            pick=partial(_a_few, 2), load=Profile(rate=(40, 80), length_s=(25, 30)),
-           requires=lambda run: bool(run.options.progress_within_s) and run.options.replicas > 2),
+           requires=lambda run: bool(run.options.progress_within_s) and run.options.nodes > 2),
     # Bugs in replication that need several elections among nodes with different logs.
     Recipe("thin quorums",
            faults=drills.of_quorums, load=drills.thin_quorums, named=drills.named("thin-quorums")),
@@ -268,7 +268,7 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
     Recipe("staggered outages",
            faults=_outages_and_election, schedule=schedules.staggered,
            load=_with_housekeeping(rate=(40, 80), length_s=(20, 25), is_length_fixed=True),
-           requires=lambda run: run.options.replicas >= 5, length_min_s=10),
+           requires=lambda run: run.options.nodes >= 5, length_min_s=10),
     # Bugs in the snapshots, compactions and checkpoints that only much data or a timer causes.
     Recipe("housekeeping",
            faults=partial(drills.of_storage, "housekeeping"), load=drills.housekeeping,
@@ -311,7 +311,7 @@ _OF_ADAPTERS: Final = (
     # State that other nodes let expire while one is down, such as the log that it needs.
     _around("long outage",
            fault="kill-for-minutes", load=replace(_USUAL, rate=(20, 60), length_s=8),
-           requires=lambda run: run.options.replicas > 1),
+           requires=lambda run: run.options.nodes > 1),
     # Versions that disagree, and a format to which a cluster switches only after its last upgrade.
     _around("rolling upgrade",
            fault="upgrade", pick=_with_failovers, load=_load_for_upgrade,

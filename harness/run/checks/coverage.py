@@ -81,7 +81,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=subject, untested=untested)
     yield from _gaps(run)
     is_meant = options.vary or options.test == PYTEST or options.is_maelstrom_test
-    if not (options.nemesis or run.timeline.coverage or is_meant):
+    if not (options.faults or run.timeline.coverage or is_meant):
         yield Finding(
             Level.NOTE,
             "no fault was injected, so this run does not show that the system tolerates faults; "
@@ -176,7 +176,7 @@ def why_faults_proved_nothing(options: RunOptions, stats: Injected) -> str | Non
             return Obstacle(f"too quiet: {name} was never injected", needs_time=True)
         if why := _why_no_effect(name, options, stats):
             return f"too quiet: {why}"
-    if options.nemesis and not any(stats.faults.values()):
+    if options.faults and not any(stats.faults.values()):
         return Obstacle("too quiet: no fault was injected", needs_time=True)
     if _cut_traffic(stats) == 0 and _must_cut_traffic(options, stats):
         return (

@@ -114,7 +114,7 @@ class Adapted(SystemFactory):
     def configure(self, given: PartialOptions) -> RunOptions:
         """Use the adapter's recommendations, and as many nodes as there are hosts."""
         adapter = self.adapter
-        recommended = PartialOptions(replicas=adapter.nodes) | self.recommended
+        recommended = PartialOptions(nodes=adapter.nodes) | self.recommended
         if image_of(adapter):
             _require_containers(adapter, given)
         if given.get("hosts") not in (None, ()):
@@ -122,7 +122,7 @@ class Adapted(SystemFactory):
                 raise InputError("--network: with --hosts, the nodes use the network between them")
             with as_input_error(InputError, where="--hosts"):
                 hosts = parse_hosts(given["hosts"])
-                recommended["replicas"] = count_nodes(adapter, len(hosts), given.get("replicas"))
+                recommended["nodes"] = count_nodes(adapter, len(hosts), given.get("nodes"))
                 find_transport(given.get("transport"))
             given = given | {"hosts": tuple(map(str, hosts))}
         elif missing := adapter.missing():
@@ -154,7 +154,7 @@ class Adapted(SystemFactory):
     def init_data_commands(self, options: RunOptions) -> Mapping[Command, float]:
         """Ask the adapter for the command of each node."""
         try:
-            commands = [init_command_of(self.adapter, n) for n in range(1, options.replicas + 1)]
+            commands = [init_command_of(self.adapter, n) for n in range(1, options.nodes + 1)]
         except StartError:  # the run meets the same error, and reports it
             return {}
         return dict.fromkeys(filter(None, commands), self.adapter.start_timeout_s)
@@ -230,7 +230,7 @@ class Adapted(SystemFactory):
         workload = self.test.own_workload
         header: dict[str, Any] = {
             "model": checked_as(workload or options.workload),
-            "nodes": options.replicas,
+            "nodes": options.nodes,
             "concurrency": concurrency_of(options),
         }
         if workload is not None and workload.reads is not None:
@@ -246,7 +246,7 @@ class Adapted(SystemFactory):
             open_system(
                 self.adapter,
                 directory=context.directory.path,
-                nodes=options.replicas,
+                nodes=options.nodes,
                 names=self.node_names(options),
                 images=self.images,
                 # Ports are not generated from the seed, because runs with one seed must not share
@@ -274,8 +274,8 @@ class Adapted(SystemFactory):
         random = stream(options.seed, "network")
         if options.hosts:
             return self._on_hosts(context)
-        own = self.adapter.network(options.replicas, random)
-        return own or open_network(options.network, nodes=options.replicas, random=random)
+        own = self.adapter.network(options.nodes, random)
+        return own or open_network(options.network, nodes=options.nodes, random=random)
 
     @asynccontextmanager
     async def _refusing_outside_connections(

@@ -31,11 +31,11 @@ def complete_options(
     # A stored run has the values that its adapter or its hosts chose, which need not be in range.
     exempt = [name for name, value in given.items() if (name, value) in recommended.items()]
     options = with_defaults(given, recommended, without_range=exempt)
-    if options.nemesis and not options.vary:
+    if options.faults and not options.vary:
         # A timing that the adapter only recommends gives way to the failovers.
         if "time_limit_s" not in given:
             options = replace(options, extends_load=True)
-        if "nemesis_interval_s" not in given:
+        if "fault_interval_s" not in given:
             options = replace(options, awaits_failovers=True)
     is_known = test.own_workload or options.workload in WORKLOADS
     if not is_known and is_maelstrom_workload(options.workload):
@@ -81,21 +81,21 @@ def with_defaults(
             f"{', '.join(sorted(unknown))}; expected any of {', '.join(TYPES)}"
         )
     chosen = recommended | given
-    options = RunOptions.of(chosen | {"nemesis": fault_names(chosen.get("nemesis", ()))})
-    if "nemesis_interval_s" in given:
+    options = RunOptions.of(chosen | {"faults": fault_names(chosen.get("faults", ()))})
+    if "fault_interval_s" in given:
         return options
-    if options.mixes_faults and "nemesis" in given:
-        return replace(options, nemesis_interval_s=None)  # it was recommended for other faults
+    if options.mixes_faults and "faults" in given:
+        return replace(options, fault_interval_s=None)  # it was recommended for other faults
     return _with_room_for_each_fault(options)
 
 
 def _with_room_for_each_fault(options: RunOptions) -> RunOptions:
     """Shorten the interval so that every fault is injected. The first comes after half an interval."""
-    interval_s = options.nemesis_interval_s
-    faults = len(options.nemesis)
+    interval_s = options.fault_interval_s
+    faults = len(options.faults)
     if interval_s is None or (faults - 0.5) * interval_s < options.time_limit_s:
         return options
-    return replace(options, nemesis_interval_s=options.time_limit_s / faults)
+    return replace(options, fault_interval_s=options.time_limit_s / faults)
 
 
 def fault_names(nemesis: str | Sequence[str]) -> tuple[str, ...]:
@@ -149,7 +149,7 @@ def _use_settings(options: RunOptions, adapter: System | None) -> None:
 
 
 def _with_isolation(options: RunOptions, database: Database, model: Model | None) -> RunOptions:
-    if database.nodes_max is not None and options.replicas > database.nodes_max:
+    if database.nodes_max is not None and options.nodes > database.nodes_max:
         raise InputError(
             f"--nodes: the maximum for {options.system} is {database.nodes_max}, because the "
             "adapter does not set up replication"

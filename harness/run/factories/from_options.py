@@ -110,7 +110,7 @@ def _load_faults(
     test: Test, given: PartialOptions
 ) -> tuple[list[Fault | type[Fault]], PartialOptions]:
     """Return the user's own faults, and the options that name them differently from `given`."""
-    names = fault_names(given.get("nemesis", ()))
+    names = fault_names(given.get("faults", ()))
     files = dict.fromkeys((*given.get("fault_files", ()), *filter(is_reference, names)))
     loaded = {file: load_reference(file, Fault) for file in files}
     if not loaded:
@@ -118,7 +118,7 @@ def _load_faults(
     replaced = {fault.name for fault in loaded.values()}
     kept = [fault for fault in test.own_faults if fault.name not in replaced]
     nemesis = tuple(loaded[name].name if name in loaded else name for name in names)
-    return [*kept, *loaded.values()], {"nemesis": nemesis, "fault_files": tuple(files)}
+    return [*kept, *loaded.values()], {"faults": nemesis, "fault_files": tuple(files)}
 
 
 def _variant(given: PartialOptions) -> str:

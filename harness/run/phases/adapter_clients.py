@@ -18,7 +18,7 @@ UNUSED_PROCESS: Final = 2**31 - 1
 
 def concurrency_of(options: RunOptions) -> int:
     """Return the number of clients: the regular ones, and each node's standbys and final reader."""
-    return options.clients + options.replicas * (STANDBYS_PER_NODE + 1)
+    return options.clients + options.nodes * (STANDBYS_PER_NODE + 1)
 
 
 class Clients:

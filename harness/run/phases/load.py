@@ -72,7 +72,7 @@ async def play_load(
 
 
 def _paced(load: Load, context: RunContext, control: LoadControl) -> Load:
-    if not context.options.nemesis:
+    if not context.options.faults:
         return stagger(load, rate=control.rate) if control.rate else load
     is_pure = context.test.own_workload is None
     return steered(load, control.gate.steering, rate=control.rate, is_pure=is_pure)

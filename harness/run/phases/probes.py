@@ -24,7 +24,7 @@ def recovery_of_replicas(workload: Workload, context: RunContext) -> Recovery:
     """Return what follows a load whose requests may be repeated."""
     return ReplicaRecovery(
         workload,
-        nodes=context.options.replicas,
+        nodes=context.options.nodes,
         is_pure=context.test.own_workload is None,
         has_faults=lambda: bool(context.fault_stats.faults),
         predictions=lambda: predictions_of(workload, context.history(), None),

@@ -56,7 +56,7 @@ class Testbed:
 async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncIterator[Testbed]:
     """Prepare the system without starting it. Leaving the block ends all its processes."""
     options, run = context.options, context.directory.path.absolute()
-    nodes = range(1, options.replicas + 1)
+    nodes = range(1, options.nodes + 1)
     with_clock = context.confined.get(Need.CLOCK, nodes if Need.CLOCK in context.needs else ())
     if options.virtual_time and (system.topology.advances_clocks or Need.REQUESTS in context.needs):
         with_clock = nodes  # the wait for a stack's work advances them, and a drill stalls threads
@@ -77,7 +77,7 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             ) as disks,
             system.open(context) as tested,
         ):
-            layout = system.topology.layout(options.replicas)
+            layout = system.topology.layout(options.nodes)
             is_recorded = bool(layout.calls) and isinstance(tested.cluster.network, Proxies)
             is_followed = is_recorded or Need.CALLS in context.needs
             calls = _follow_calls(tested, layout, system.secrets(options)) if is_followed else None

@@ -69,13 +69,13 @@ class Interrupted(BaseException):
 
 def inputs_of_set_up(inputs: Inputs) -> Inputs:
     """Return only those inputs of a run on which its set-up may depend."""
-    given = inputs.options
+    given = RunOptions.from_json(inputs.options)
     options = RunOptions(
         test=given.test,
         system=given.system,
         workload=given.workload,
         workload_file=given.workload_file,
-        replicas=given.replicas,
+        nodes=given.nodes,
         settings=given.settings,
         images=given.images,
         image_ids=given.image_ids,
@@ -90,7 +90,9 @@ def inputs_of_set_up(inputs: Inputs) -> Inputs:
     )
     # The command `gong` has its own directory on the path, but the workers of a search do not.
     path = tuple(each for each in inputs.import_path if each != sysconfig.get_path("scripts"))
-    return msgspec.structs.replace(inputs, options=options, import_path=path, plan=(), kinds=())
+    return msgspec.structs.replace(
+        inputs, options=options.as_json(), import_path=path, plan=(), kinds=()
+    )
 
 
 def supply(archive: int, directory: Path) -> None:
@@ -187,7 +189,7 @@ class Producer:
     def _scratch_run(self, seed: int) -> Iterator[tuple[PreparedRun, RunDirectory]]:
         with cache.scratch_directory() as out:
             options = replace(
-                self.inputs.options,
+                RunOptions.from_json(self.inputs.options),
                 seed=seed,
                 out=out,
                 consistency=self.run.options.consistency,

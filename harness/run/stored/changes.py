@@ -107,8 +107,8 @@ def as_shrunk(options: RunOptions, run: RunDirectory) -> RunOptions:
         return options
     plan = run.read_plan() if changes.faults is None else changes.faults
     kinds = dict.fromkeys(f.kind for f in plan or () if f.start_s < (changes.load_s or inf))
-    kept = (name for name in options.nemesis if name in kinds or name not in options.named_faults)
-    return replace(options, nemesis=tuple(kept) if kinds else ())
+    kept = (name for name in options.faults if name in kinds or name not in options.named_faults)
+    return replace(options, faults=tuple(kept) if kinds else ())
 
 
 def read_requests(run: Path) -> list[Sent]:

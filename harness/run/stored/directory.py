@@ -23,7 +23,6 @@ import re
 import shutil
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import asdict
 from datetime import UTC, datetime
 from hashlib import sha256
 from importlib.metadata import version
@@ -32,7 +31,7 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from gong.harness.errors import as_input_error
+from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Plan
 from gong.harness.files.stored_json import converted, read_json
 from gong.harness.files.upgrade import EXPECTED, read_description, read_result
@@ -49,7 +48,7 @@ _Stored = TypeVar("_Stored")
 
 
 class _StoredRun(msgspec.Struct):
-    options: RunOptions
+    options: dict[str, Any]
     directory: Path | None = None
 
 
@@ -59,6 +58,14 @@ class _StoredPlan(msgspec.Struct):
 
 class _StoredInputs(msgspec.Struct):
     plan: Plan
+
+
+def stored_options(stored: Mapping[str, object], path: Path) -> RunOptions:
+    """Return the options that this file of a run has. Raises InputError."""
+    try:
+        return RunOptions.from_json(stored)
+    except msgspec.ValidationError as error:
+        raise InputError(f"{path}: in its options, {error!s:.300}; expected {EXPECTED}") from error
 
 
 def _encoded(content: Mapping[str, Any]) -> bytes:
@@ -160,16 +167,18 @@ class RunDirectory:
 
     def relocation(self) -> Relocation:
         """Return the run's working directory, and where its test is now. Raises InputError."""
-        stored = self._read_description()
-        return relocation_for(self.path, stored.options, stored.directory or Path.cwd())
+        return self._read_description()[1]
 
     def read_options(self) -> RunOptions:
         """Return the stored options, with the present paths of their files. Raises InputError."""
-        return self.relocation().options(self._read_description().options)
+        options, relocation = self._read_description()
+        return relocation.options(options)
 
-    def _read_description(self) -> _StoredRun:
-        stored = read_description(self.path)
-        return converted(stored, _StoredRun, path=self.path / "run.json", expected=EXPECTED)
+    def _read_description(self) -> tuple[RunOptions, Relocation]:
+        path = self.path / "run.json"
+        stored = converted(read_description(self.path), _StoredRun, path=path, expected=EXPECTED)
+        options = stored_options(stored.options, path)
+        return options, relocation_for(self.path, options, stored.directory or Path.cwd())
 
     def read_result(self) -> RunResult:
         """Return the stored result. Raises InputError."""
@@ -208,7 +217,7 @@ class RunDirectory:
     @staticmethod
     def _description(options: RunOptions, model: str, started: datetime) -> dict[str, Any]:
         return {
-            "options": asdict(options),
+            "options": options.as_json(),
             "directory": os.fsencode(Path.cwd()).decode(errors="replace"),
             "model": model,
             "started": started.isoformat(),

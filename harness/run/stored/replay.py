@@ -16,7 +16,7 @@ from gong.harness.run.stored import secret_settings
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import is_compose_file, is_reference
 
-_PLAN_OPTIONS: Final = ("seed", "replicas", "nemesis", "nemesis_interval_s", "overlap")
+_PLAN_OPTIONS: Final = ("seed", "nodes", "faults", "fault_interval_s", "overlap")
 """A replay that changes one of these options gets a new plan."""
 _LENGTH_MAX_S: Final = 600.0
 """A stored fault may last this long even in a shorter run, because a slow failover lengthens it."""
@@ -46,13 +46,13 @@ def restated(options: RunOptions, given: PartialOptions) -> PartialOptions:
     stored["write_once_keys"] = stored["write_once_keys"] or 0  # None would leave it open
     if "time_limit_s" in given:
         stored["extends_load"] = False
-    if "nemesis_interval_s" in given:
+    if "fault_interval_s" in given:
         stored["awaits_failovers"] = False
     if "keys" in given:
         del stored["write_once_keys"]
-    if given.keys() & {"nemesis", "replicas"}:
+    if given.keys() & {"faults", "nodes"}:
         stored["drawn_faults"], stored["fault_order"], stored["trials"] = (), None, None
-    if given.keys() & {"nemesis", "replicas", "workload", "settings", "system"}:
+    if given.keys() & {"faults", "nodes", "workload", "settings", "system"}:
         stored["handover"] = None
     if "workload" in given:
         del stored["workload_file"]
@@ -72,7 +72,7 @@ def replayed_plan(run: Path, options: PartialOptions, plan: Plan | None) -> Plan
     if plan is None:
         return None
     limit_s = options["time_limit_s"]
-    longest_s = max(_LENGTH_MAX_S, limit_s, stored.time_limit_s, stored.nemesis_interval_s or 0)
+    longest_s = max(_LENGTH_MAX_S, limit_s, stored.time_limit_s, stored.fault_interval_s or 0)
     for number, fault in enumerate(plan, start=1):
         if not fault.length_s <= longest_s:
             raise InputError(
@@ -128,7 +128,7 @@ def replay_notices(run: Path, given: PartialOptions) -> list[str]:
         for each in filter(secret_settings.is_masked, stored.get("settings", ()))
         if (variable := secret_settings.variable_for(each)) not in os.environ
     )
-    if stored.get("nemesis") and RunDirectory(run).read_plan() is None:
+    if stored.get("faults") and RunDirectory(run).read_plan() is None:
         notices.append(
             f"{run} has no stored plan, so the faults have the same kinds and interval, but may "
             "hit other nodes"
@@ -143,7 +143,7 @@ def code_named_by(options: PartialOptions) -> list[str]:
         options.get("system"),
         options.get("workload_file"),
         options.get("protocol"),
-        *filter(is_reference, options.get("nemesis", ())),
+        *filter(is_reference, options.get("faults", ())),
         *options.get("fault_files", ()),
     )
     return [*dict.fromkeys(filter(None, (_code_of(name) for name in names if name)))]

@@ -66,7 +66,8 @@ class KeptInputs(msgspec.Struct, frozen=True, kw_only=True):
 class Inputs(KeptInputs, frozen=True, kw_only=True):
     """What decides the course of a run, apart from programs, files and the environment."""
 
-    options: RunOptions
+    options: dict[str, Any]
+    """See `RunOptions.as_json`."""
     plan: Plan
     """The plan as it was at the start. The run may lengthen the faults in `plan.json`."""
     kinds: tuple[str, ...]
@@ -121,7 +122,9 @@ def _bind(folder: Path) -> PreparedRun:
         _DIRECTORY.virtual_inputs.read_bytes(), type=Inputs, dec_hook=lambda kind, text: kind(text)
     )
     sys.path += [entry for entry in inputs.import_path if entry not in sys.path]
-    spec = RunSpec(options=inputs.options, plan=inputs.plan, kinds=inputs.kinds)
+    spec = RunSpec(
+        options=RunOptions.from_json(inputs.options), plan=inputs.plan, kinds=inputs.kinds
+    )
     test = unpickled_test((folder / TEST).read_bytes()) if spec.options.test == UNNAMED else None
     system, _ = load_system(spec.options.as_partial(), test)
     system.apply(spec.options)

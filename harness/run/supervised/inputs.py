@@ -17,7 +17,7 @@ from gong.harness.files.upgrade import EXPECTED
 from gong.harness.files.user_cache import variables_to_share
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored import secret_settings
-from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.directory import RunDirectory, stored_options
 from gong.harness.run.supervised import child
 from gong.harness.virtual import listings, supervisor
 from gong.harness.virtual.fingerprint import (
@@ -59,7 +59,7 @@ def inputs_of(run: PreparedRun, day: date) -> bytes:
         return secret_settings.restored_in(stored, run.options.settings)
     import_path = sys.path if run.options.test is not None else []  # only a user's code needs it
     inputs = child.Inputs(
-        options=replace(run.options, out=supervisor.MOUNT_POINT),
+        options=replace(run.options, out=supervisor.MOUNT_POINT).as_json(),
         day=day,
         plan=run.plan,
         kinds=tuple(run.kinds),
@@ -81,7 +81,7 @@ def _repeated_inputs(directory: RunDirectory, earlier: Fingerprint | None) -> by
     if moved.old == moved.new == Path.cwd() and not recorded:
         return directory.virtual_inputs.read_bytes()
     inputs = read_json(directory.virtual_inputs, child.Inputs, expected=EXPECTED)
-    options = moved.options(inputs.options)
+    options = moved.options(stored_options(inputs.options, directory.virtual_inputs)).as_json()
     path = tuple(map(moved.path, inputs.import_path))
     plan = tuple(
         msgspec.structs.replace(fault, steps=recorded.get((fault.kind, fault.seed), fault.steps))

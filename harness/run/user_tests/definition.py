@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import KW_ONLY, dataclass, field
 from functools import wraps
-from inspect import currentframe
+from inspect import Parameter, currentframe, signature
 from operator import attrgetter
 from pathlib import Path
 from types import FrameType
@@ -33,8 +33,8 @@ class Test(Options):
 
     The other fields are the options of `gong run`, such as `time_limit_s`, and the command line
     overrides them. A field that is not given is None, and takes the adapter's recommendation, or
-    else the option's default. `nodes` and `fault_interval_s` are other names for `replicas` and
-    `nemesis_interval_s`.
+    else the option's default. `replicas` and `nemesis_interval_s` are other names for `nodes` and
+    `fault_interval_s`.
 
     Args:
         system: an adapter class or instance, or a name as for `--system`.
@@ -53,8 +53,8 @@ class Test(Options):
     place: str = field(default="", init=False, repr=False, compare=False)
     """The file and line that define the test, for error messages."""
     if TYPE_CHECKING:
-        nodes: int | None = None
-        fault_interval_s: float | None = None
+        replicas: int | None = None
+        nemesis_interval_s: float | None = None
 
     def __post_init__(self) -> None:
         _require(self.system, System, "system=")
@@ -93,7 +93,7 @@ class Test(Options):
             options["workload"] = self.workload.name
         if (faults := options.pop("faults", None)) is not None:
             faults = faults.split(",") if isinstance(faults, str) else faults
-            options["nemesis"] = tuple(getattr(fault, "name", fault) for fault in faults)
+            options["faults"] = tuple(getattr(fault, "name", fault) for fault in faults)
         if isinstance(self.settings, Mapping):
             options["settings"] = tuple(f"{name}={value}" for name, value in self.settings.items())
         return partial_options(options)
@@ -117,7 +117,7 @@ def _is_constructor(frame: FrameType) -> bool:
 
 
 def _add_aliases() -> None:
-    """Let `Test` accept and offer the other names of its fields, such as `nodes`.
+    """Let `Test` accept and offer the other names of its fields, such as `replicas`.
 
     An alias is not a field itself, so that `dataclasses.replace` works with either name.
     """
@@ -128,6 +128,11 @@ def _add_aliases() -> None:
         renamed = {name: named.pop(alias) for alias, name in ALIASES.items() if alias in named}
         initialize(self, *arguments, **named | renamed)
 
+    shown = signature(initialize)
+    others = [Parameter(alias, Parameter.KEYWORD_ONLY, default=None) for alias in ALIASES]
+    vars(accept_aliases)["__signature__"] = shown.replace(
+        parameters=[*shown.parameters.values(), *others]
+    )
     Test.__init__ = accept_aliases  # type: ignore[method-assign]
     for alias, name in ALIASES.items():
         setattr(Test, alias, property(attrgetter(name)))

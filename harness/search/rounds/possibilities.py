@@ -37,7 +37,7 @@ class Possibilities:
     def __init__(self, given: PartialOptions, system: VariedSystem) -> None:
         self.recipes: Final = {recipe.name: recipe for recipe in system.repertoire.table}
         situations = situations_of(given, system)
-        self._situations = {Shape(s.options.replicas, s.options.workload): s for s in situations}
+        self._situations = {Shape(s.options.nodes, s.options.workload): s for s in situations}
         declared = situations[0].draft.workloads
         ranked = sorted(declared, key=lambda w: (-len(operations_of(w)), -declared.count(w)))
         self.workloads: Final = list(dict.fromkeys(ranked)) or [situations[0].options.workload]

@@ -228,8 +228,8 @@ def _of_storage(test: Possibilities) -> Iterator[Obligation]:
 def _of_recommended_faults(test: Possibilities) -> Iterator[Obligation]:
     """An adapter may recommend some faults that are meant for one run."""
     draft = test.usual.draft
-    is_replaced = "nemesis" in draft.chosen and "nemesis" not in draft.given
-    if is_replaced and "nemesis" in draft.recommended:
+    is_replaced = "faults" in draft.chosen and "faults" not in draft.given
+    if is_replaced and "faults" in draft.recommended:
         yield Obligation(
             name="the recommended faults",
             measure=Measure.RUNS,

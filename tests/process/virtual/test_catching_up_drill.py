@@ -30,7 +30,7 @@ def _server():
 
 
 def run(out, name, trials, *left_out, kept=10, drill="catching-up", seed=1):
-    options = {"system": f"{adapter.__file__}:{name}", "nemesis": (drill, *left_out)}
+    options = {"system": f"{adapter.__file__}:{name}", "faults": (drill, *left_out)}
     options |= {"virtual_time": True, "seed": seed, "rate": 15, "clients": 18, "time_limit_s": 200}
     options |= {"settings": (f"snapshot-count={kept}",), "trials": trials, "out": out}
     return launch(prepare(options))

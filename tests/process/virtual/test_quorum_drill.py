@@ -25,7 +25,7 @@ def _can_run():
 
 
 def run(out, name, plan=None, **more):
-    options = {"system": f"{adapter.__file__}:{name}", "nemesis": "thin-quorums", "out": out}
+    options = {"system": f"{adapter.__file__}:{name}", "faults": "thin-quorums", "out": out}
     options |= {"virtual_time": True, "seed": 1, "rate": 20, "clients": 18, "time_limit_s": 100}
     return launch(prepare(options | {"trials": 1} | more, plan=plan))
 
@@ -53,7 +53,7 @@ def test_the_correct_server_passes_many_elections_and_the_run_repeats(tmp_path, 
 def test_maelstrom_nodes_must_talk_only_if_the_user_has_named_the_drill(tmp_path, drawn, outcome):
     system = f"maelstrom-test:{ROOT}/examples/maelstrom/lin_kv.py"
     finished = run(
-        tmp_path, "", system=system, workload="lin-kv", replicas=3, vary=True, drawn_faults=drawn
+        tmp_path, "", system=system, workload="lin-kv", nodes=3, vary=True, drawn_faults=drawn
     )
     assert finished.result["outcome"] == outcome
     assert '"k1000000"' in (finished.path / "history.jsonl").read_text()

@@ -101,8 +101,8 @@ def test_single_elections_are_removed(gong, tmp_path):
     )
     fault = PlannedFault(kind="partition-new-leaders", start_s=0.1, length_s=0.1, steps=steps)
     system = f"{ROOT}/benchmarks/scoreboard/adapter.py:deposed-leader-reads"
-    options = {"system": system, "nemesis": (fault.kind,), "virtual_time": True, "out": tmp_path}
-    size = {"replicas": 3, "clients": 9, "keys": 1, "rate": 2, "time_limit_s": 5, "seed": 1}
+    options = {"system": system, "faults": (fault.kind,), "virtual_time": True, "out": tmp_path}
+    size = {"nodes": 3, "clients": 9, "keys": 1, "rate": 2, "time_limit_s": 5, "seed": 1}
     failed = launch(prepare(options | size, plan=(fault,)))
     assert failed.outcome == "failed"
     done = gong(

@@ -108,7 +108,7 @@ def run(make, fault, out, replay=None):
         is_missing(problem)
     workload = gong.Workload(transact, invariants=has_operations)
     options = {"clients": 3, "rate": 15, "time_limit_s": 14, "seed": 1, "virtual_time": True}
-    test = gong.Test(Server(make), workload, [fault], nemesis_interval_s=2, **options)
+    test = gong.Test(Server(make), workload, [fault], fault_interval_s=2, **options)
     finished = gong.run(test, out=out, replay=replay)
     finished.assert_passed()
     return finished

@@ -154,7 +154,7 @@ def test_an_api_that_never_reconnects_fails(run):
 def test_a_later_kill_does_not_hide_that_a_worker_never_reconnects(run):
     env = {"STALE": "worker", "LEASE_S": 1}
     stack = shop(worker=gong.Service([*SHOP, "worker"]), env=env, settle_s=3)
-    finished = run(stack, ["kill:queue", "kill:worker"], nemesis_interval_s=3)
+    finished = run(stack, ["kill:queue", "kill:worker"], fault_interval_s=3)
     assert [each["fault"] for each in finished.result["coverage"]] == ["kill:queue", "kill:worker"]
     assert "Lost effect" in str(finished)
     assert "repeated these outages after healing: restarted queue." in str(finished)

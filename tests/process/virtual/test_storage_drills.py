@@ -34,7 +34,7 @@ def only(fault, drill="sole-witness"):
 def run(out, system, nemesis, *settings, **changes):
     options = {
         "system": system if ":" in system else f"{STORE}:{system}",
-        "nemesis": nemesis,
+        "faults": nemesis,
         "settings": settings,
         "virtual_time": True,
         "seed": 1,

@@ -20,7 +20,7 @@ def _can_run():
 
 
 def run(out, name, plan=None, **more):
-    options = {"system": f"{adapter.__file__}:{name}", "nemesis": "storm", "out": out}
+    options = {"system": f"{adapter.__file__}:{name}", "faults": "storm", "out": out}
     options |= {"virtual_time": True, "seed": 1, "rate": 20, "clients": 36, "time_limit_s": 200}
     return launch(prepare(options | {"trials": 1} | more, plan=plan))
 

@@ -13,7 +13,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.history import Recorder
 from tests.support.harness.prepared import observed_with, result_of_run
 
-OPTIONS = RunOptions(seed=1, clients=20, nemesis=("kill-leader",))
+OPTIONS = RunOptions(seed=1, clients=20, faults=("kill-leader",))
 GOOD_KILL = Kill(2, "1.2", in_flight=15, new_leader_s=0.4)
 
 

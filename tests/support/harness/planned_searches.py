@@ -28,7 +28,7 @@ def usual_cpu_s(run, operation_s=USUAL.operation_s):
     """Return what the run would cost with a small server. A drill ends after its trials."""
     options = run.options
     seconds = _length_s(options)
-    idle_s = options.replicas * (USUAL.start_s + seconds * USUAL.node_second_s)
+    idle_s = options.nodes * (USUAL.start_s + seconds * USUAL.node_second_s)
     return idle_s + _operations(options) * operation_s
 
 
@@ -76,7 +76,7 @@ def result_of(run, cpu_s, faults_max=None):
         effects={"kill-after-bulk": options.drill_writes or 0, "upgrade": faults.get("upgrade", 0)},
         maintained=[*options.maintenance],
         seconds=_length_s(options),
-        cluster_size=options.replicas,
+        cluster_size=options.nodes,
         cpu_s=cpu_s,
         handover=Handover(amounts={"seed": options.seed}, hits={"crash": 3})
         if options.trials

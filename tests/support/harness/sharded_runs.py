@@ -26,14 +26,14 @@ def runner(tmp_path, monkeypatch):
     def run(system, **given):
         shards = len(system.truth.replicas)
         defaults = {
-            "nemesis": ("kill-leader",),
-            "nemesis_interval_s": 7,
+            "faults": ("kill-leader",),
+            "fault_interval_s": 7,
             "time_limit_s": 7 * shards + 10 * len(system.truth.without_failover) + 4,
             "rate": 10 * shards,
         }
         options = RunOptions(
             **defaults | given,
-            replicas=system.truth.nodes,
+            nodes=system.truth.nodes,
             clients=8,
             keys=shards,
             seed=1,

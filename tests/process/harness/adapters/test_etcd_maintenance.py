@@ -24,7 +24,7 @@ def test_the_compaction_example_fails_only_with_the_unsafe_client(tmp_path, name
     test = run_path(str(ROOT / "examples/etcd_compaction.py"))[name]
     # A compaction need not hit a read, so the unsafe run goes on until the first violation.
     limits = {"time_limit_s": 60, "fail_fast": True} if name == "unsafe" else {"time_limit_s": 4}
-    test = replace(test, faults=test.faults[:1], nemesis_interval_s=1, **limits)
+    test = replace(test, faults=test.faults[:1], fault_interval_s=1, **limits)
     assert gong.run(test, out=tmp_path).outcome == outcome
 
 

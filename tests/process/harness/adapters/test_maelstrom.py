@@ -139,7 +139,7 @@ async def test_a_protocol_violation_is_explained(tmp_path: Path, how: str, reaso
 
 
 async def test_a_run_ends_if_no_node_ever_serves_a_read(tmp_path: Path) -> None:
-    options = RunOptions(replicas=1, clients=4, keys=1, time_limit_s=2, seed=1, out=tmp_path)
+    options = RunOptions(nodes=1, clients=4, keys=1, time_limit_s=2, seed=1, out=tmp_path)
     directory = RunDirectory.create(options, model="kv")
     run = prepared(options, System(f"{NODES} busy"))
     with trio.fail_after(TIMEOUT_S):

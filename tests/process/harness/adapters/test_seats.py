@@ -41,7 +41,7 @@ def test_leader_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, n
     # A kill waits for ten requests in flight. On a busy machine, Redis answers each before the
     # next client's thread runs, and the wait would use up the time of the other kills.
     example["RedisSeats"].run = delayed(example["RedisSeats"].run)
-    test = replace(test, clients=20, time_limit_s=12, nemesis_interval_s=2)
+    test = replace(test, clients=20, time_limit_s=12, fault_interval_s=2)
     finished = gong.run(test, out=tmp_path)
     assert finished.outcome == outcome, finished
     assert finished.result["faults"]["kill-leader"]

@@ -93,7 +93,7 @@ def test_a_request_before_which_the_caller_is_killed_never_arrives(tmp_path):
 
 
 def test_a_correct_shop_passes_and_its_replay_has_the_calls_that_were_tried(tmp_path):
-    finished = run("idempotent", tmp_path, nemesis="calls:worker-store", time_limit_s=8)
+    finished = run("idempotent", tmp_path, faults="calls:worker-store", time_limit_s=8)
     finished.assert_passed()
     calls = finished.result["calls"]["calls"]
     assert {each["caller"] for each in calls} == {"clients", "worker"}
@@ -113,7 +113,7 @@ def test_the_recorded_steps_hit_the_same_calls_even_after_the_time_limit(tmp_pat
         faults = faults_of(load(finished.path / "history.jsonl"))
         return [(each.event, each.value["ids"]) for each in faults]
 
-    options = {"nemesis": "lose-response:clients-store", "virtual_time": True, "seed": 1}
+    options = {"faults": "lose-response:clients-store", "virtual_time": True, "seed": 1}
     first = run("idempotent", tmp_path, time_limit_s=8, **options)
     attempt = Attempt(scenario_of(first.path, {"time_limit_s": 3.0}), 0)
     assert len(hit(first)) > 1
@@ -123,7 +123,7 @@ def test_the_recorded_steps_hit_the_same_calls_even_after_the_time_limit(tmp_pat
 
 def test_a_run_avoids_the_calls_that_its_search_has_tried(tmp_path):
     others = [f'call: lose-response at worker → store: "{word} #"' for word in ("LOCK", "DONE")]
-    options = {"nemesis": "lose-response:worker", "already_tried": tuple(others), "time_limit_s": 6}
+    options = {"faults": "lose-response:worker", "already_tried": tuple(others), "time_limit_s": 6}
     tried = run("idempotent", tmp_path, **options).result["tried"]
     assert tried[0] == 'call: lose-response at worker → store: "UPSERT #"'
 
@@ -135,7 +135,7 @@ def test_a_replay_warns_of_a_call_that_did_not_come(tmp_path):
 
 
 def test_any_fault_can_wait_for_a_call(tmp_path):
-    options = {"nemesis": "kill:worker@call:CHARGE", "nemesis_interval_s": 2, "time_limit_s": 3}
+    options = {"faults": "kill:worker@call:CHARGE", "fault_interval_s": 2, "time_limit_s": 3}
     result = run("careless", tmp_path, **options).result
     assert result["outcome"] == "failed"
     assert result["coverage"][0]["moment"].endswith(f"worker → store: {CHARGE}")

@@ -44,7 +44,7 @@ trusting, hanging, slow = jobs("trusting"), jobs(queue="hanging"), jobs(queue="s
 def run(test, faults, out):
     if problem := why_not():
         is_missing(problem)
-    options = {"test": f"{__file__}:{test}", "nemesis": faults, "virtual_time": True, "out": out}
+    options = {"test": f"{__file__}:{test}", "faults": faults, "virtual_time": True, "out": out}
     return launch(prepare(options))
 
 

@@ -53,12 +53,12 @@ class WithGap(Atomic):
 
 
 def run(system, out, plan=None, **changes):
-    options = {"nemesis": "crash-points", "time_limit_s": 8, "rate": 40, "clients": 2, "out": out}
+    options = {"faults": "crash-points", "time_limit_s": 8, "rate": 40, "clients": 2, "out": out}
     return launch(prepare({**options, **changes, "system": f"{__file__}:{system}"}, plan=plan))
 
 
 def run_aimed(system, out, fault):
-    return run(system, out, nemesis=fault, time_limit_s=3, nemesis_interval_s=1)
+    return run(system, out, faults=fault, time_limit_s=3, fault_interval_s=1)
 
 
 def test_a_correct_store_passes_and_its_replay_has_the_points_that_were_tried(tmp_path):
@@ -122,7 +122,7 @@ class Evict(gong.Fault):
 def test_a_users_fault_acts_while_the_server_is_held_at_a_point(tmp_path):
     faults = [gong.When(Evict(), point=GAP, length_s=0.1)]
     test = gong.Test(WithGap, faults=faults, time_limit_s=3, rate=40, clients=2)
-    result = launch(prepare({"out": tmp_path, "nemesis_interval_s": 3}, test=test)).result
+    result = launch(prepare({"out": tmp_path, "fault_interval_s": 3}, test=test)).result
     assert result["outcome"] == "failed"
     assert result["coverage"][0]["moment"] == GAP
 

@@ -236,8 +236,8 @@ async def test_no_mount_or_process_outlives_a_killed_run(tmp_path):
 def test_a_missing_package_is_named_and_all_does_without_it(monkeypatch):
     monkeypatch.setattr(mount.shutil, "which", lambda *_, **__: None)
     with pytest.raises(InputError, match=r"power-cut: disk faults need .* fuse3"):
-        prepare({"nemesis": "power-cut"})
-    assert "power-cut" not in {fault.kind for fault in prepare({"nemesis": "all"}).plan}
+        prepare({"faults": "power-cut"})
+    assert "power-cut" not in {fault.kind for fault in prepare({"faults": "all"}).plan}
 
 
 def test_a_mount_is_tried_where_the_run_will_be(tmp_path, monkeypatch):
@@ -251,10 +251,10 @@ def test_a_mount_is_tried_where_the_run_will_be(tmp_path, monkeypatch):
     policy.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     with pytest.raises(InputError, match=r"refused/runs \(fusermount3: Permission .* pass --out"):
-        prepare({"nemesis": "power-cut", "out": refused / "runs"})
-    assert "--out" in prepare({"nemesis": "all", "out": refused}).faults_skipped["disk-full"]
+        prepare({"faults": "power-cut", "out": refused / "runs"})
+    assert "--out" in prepare({"faults": "all", "out": refused}).faults_skipped["disk-full"]
     assert not any(refused.iterdir())
-    assert prepare({"nemesis": "power-cut", "out": tmp_path / "runs"}).plan
+    assert prepare({"faults": "power-cut", "out": tmp_path / "runs"}).plan
 
 
 def test_the_fixture_cuts_the_power_and_fails_disks(pytester):

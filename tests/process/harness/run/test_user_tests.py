@@ -45,7 +45,7 @@ def test_the_example_in_the_guide_works_in_the_namespaces_that_network_faults_us
 def test_the_own_store_runs_a_custom_workload(tmp_path):
     appends = limit(lambda context: gong.Request("append", "x", f"{context.serial};"), 30)
     workload = gong.Workload(appends, model="kv", final=gong.Request("get", "x"))
-    finished = gong.run(gong.Test(workload=workload, replicas=1, clients=2), out=tmp_path)
+    finished = gong.run(gong.Test(workload=workload, nodes=1, clients=2), out=tmp_path)
     assert (finished.outcome, finished.result["operations"]) == ("passed", 31), finished
 
 
@@ -57,8 +57,8 @@ def test_a_fault_has_clients_of_the_own_store(tmp_path):
             cluster.client(1).put("unused", cluster.node(1).name)
             seen.append(cluster.client(1).get("unused"))
 
-    test = gong.Test(faults=[Write], replicas=1, shards=2, clients=2, rate=50, tls=not why_no_tls())
-    finished = gong.run(test, out=tmp_path, time_limit_s=2, nemesis_interval_s=0.5)
+    test = gong.Test(faults=[Write], nodes=1, shards=2, clients=2, rate=50, tls=not why_no_tls())
+    finished = gong.run(test, out=tmp_path, time_limit_s=2, fault_interval_s=0.5)
     assert set(seen) == {"replica-1"}, finished
 
 

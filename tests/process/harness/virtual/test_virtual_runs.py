@@ -267,7 +267,7 @@ class Redis(gong.System):
 def test_partitions_reach_servers_that_use_each_others_own_addresses(tmp_path):
     shutil.which("redis-server") or is_missing("apt install redis-server")
     test = gong.Test(Redis, "register", ["partition"], virtual_time=True, clients=2, rate=20)
-    first = gong.run(replace(test, time_limit_s=5, nemesis_interval_s=2, seed=1), out=tmp_path)
+    first = gong.run(replace(test, time_limit_s=5, fault_interval_s=2, seed=1), out=tmp_path)
     assert first.result["bites"]["partition"] > 0, first
     assert gong.run(test, replay=first.path).result["replay"] == "identical"
 
@@ -346,7 +346,7 @@ def test_a_test_that_the_supervised_process_refuses_is_undecided(command, tmp_pa
 
 
 def test_all_faults_of_the_store_are_those_that_the_supervised_process_accepts():
-    run = prepare({"virtual_time": True, "nemesis": "all", "time_limit_s": 600.0})
+    run = prepare({"virtual_time": True, "faults": "all", "time_limit_s": 600.0})
     assert "membership" in run.faults_skipped
     assert prepare(restated(run.options, {}), plan=run.plan).plan == run.plan
 
@@ -395,7 +395,7 @@ class PauseInSync(gong.Fault):
 def test_a_server_that_is_paused_while_it_waits_for_its_disk_resumes(tmp_path):
     if problem := why_no_disks():
         is_missing(problem)
-    options = {"nemesis_interval_s": 3, "time_limit_s": 4, "rate": 10, "clients": 2}
+    options = {"fault_interval_s": 3, "time_limit_s": 4, "rate": 10, "clients": 2}
     test = gong.Test(Syncing(), faults=[PauseInSync()], virtual_time=True, **options)
     gong.run(test, out=tmp_path, seed=1).assert_passed()
 
@@ -427,6 +427,6 @@ class Sharing(WithThreads):
 def test_a_thread_may_wait_for_a_directory_that_another_is_changing(tmp_path):
     if problem := why_no_disks():
         is_missing(problem)
-    options = {"nemesis_interval_s": 1, "time_limit_s": 2, "rate": 10, "clients": 2}
+    options = {"fault_interval_s": 1, "time_limit_s": 2, "rate": 10, "clients": 2}
     test = gong.Test(Sharing(), faults=["disk-slow"], virtual_time=True, **options)
     gong.run(test, out=tmp_path, seed=1).assert_passed()

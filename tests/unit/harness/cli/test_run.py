@@ -32,13 +32,13 @@ def test_the_options_of_the_contract_reach_the_run(
     run(monkeypatch, fake, *arguments.split())
     assert fake.options == RunOptions(
         disk_model="ext4",
-        replicas=3,
+        nodes=3,
         clients=12,
         keys=4,
         rate=150.0,
         time_limit_s=2.5,
-        nemesis=("kill-leader", "kill-all"),
-        nemesis_interval_s=1.5,
+        faults=("kill-leader", "kill-all"),
+        fault_interval_s=1.5,
         seed=9,
         out=tmp_path,
         appends_and_deletes=True,
@@ -138,7 +138,7 @@ def test_spaces_and_empty_names_between_commas_are_forgiven(
     fake = FakeRun()
     run(monkeypatch, fake, "--nemesis", " kill-leader, ,", "--out", tmp_path)
     assert fake.options is not None
-    assert fake.options.nemesis == ("kill-leader",)
+    assert fake.options.faults == ("kill-leader",)
 
 
 def test_a_seed_is_generated_and_stored_if_none_is_given(
@@ -177,7 +177,7 @@ def test_a_recommended_interval_is_shortened_until_every_fault_fits(
     monkeypatch.setattr("gong.harness.adapters.redis_sentinel.System.missing", lambda _: "")
     run(monkeypatch, fake, "--system", "redis-sentinel", *arguments.split(), "--out", tmp_path)
     assert fake.options is not None
-    assert fake.options.nemesis_interval_s == interval_s
+    assert fake.options.fault_interval_s == interval_s
 
 
 @pytest.mark.medium
@@ -187,7 +187,7 @@ def test_repeated_lists_add_up(monkeypatch, tmp_path):
     result, code = run(
         monkeypatch, fake, "--out", tmp_path, *lists.split(), "--consistency=linearizable"
     )
-    assert fake.options.nemesis == ("kill-leader", "pause")
+    assert fake.options.faults == ("kill-leader", "pause")
     assert code is ExitCode.NOT_VALID
     assert result.stdout.startswith("NOT SEQUENTIAL")
     assert "Also checked: linearizable is violated." in result.stdout

@@ -186,7 +186,7 @@ async def test_the_watchdog_cleans_up_when_the_supervisor_is_killed(tmp_path, sc
         ({"hosts": ""}, "'' is not a host name"),
         ({"hosts": "a;b"}, "is not a host name"),
         ({"hosts": "a=b"}, "expected an IPv4 address"),
-        ({"hosts": "a,b", "replicas": 3}, "one host for each of the 3 nodes, but got 2"),
+        ({"hosts": "a,b", "nodes": 3}, "one host for each of the 3 nodes, but got 2"),
         ({"hosts": "a,b", "system": "redis"}, "runs a single node"),
         ({"hosts": "a", "system": "gong"}, "own store runs only locally"),
         ({"hosts": "a", "system": "postgres"}, "so it runs only locally"),
@@ -209,8 +209,8 @@ def test_faults_that_the_hosts_cannot_provide_are_refused_or_left_out(scratch):
     given = {"system": "etcd", "hosts": "a=127.0.0.1,b=127.0.0.1,c=127.0.0.1", "transport": HERE}
     for name, reason in [("power-cut", "only kills, pauses"), ("partition", "address for each")]:
         with pytest.raises(InputError, match=f"--faults: {name}: .*{reason}"):
-            prepare({**given, "nemesis": name})
-    run = prepare({**given, "nemesis": "all", "time_limit_s": 300})
+            prepare({**given, "faults": name})
+    run = prepare({**given, "faults": "all", "time_limit_s": 300})
     assert {fault.kind.split("-")[0] for fault in run.plan} == {"kill", "pause"}
     assert run.shares_servers
     assert list(scratch.iterdir()) == []

@@ -130,9 +130,9 @@ async def test_a_run_does_not_see_the_keys_of_an_earlier_run(tmp_path):
 )
 def test_a_fault_without_a_hook_is_refused_by_name(adapter, fault, said):
     with pytest.raises(InputError, match=f"--faults: {fault}: .*{said}"):
-        prepare({"system": f"{__name__}:{adapter}", "nemesis": fault})
+        prepare({"system": f"{__name__}:{adapter}", "faults": fault})
 
 
 def test_all_faults_are_those_that_have_hooks():
-    run = prepare({"system": f"{__name__}:Killable", "nemesis": "all", "time_limit_s": 60})
+    run = prepare({"system": f"{__name__}:Killable", "faults": "all", "time_limit_s": 60})
     assert {fault.kind for fault in run.plan} == {"kill", "kill-all"}

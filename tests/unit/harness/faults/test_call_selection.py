@@ -43,7 +43,7 @@ def test_most_default_faults_of_a_stack_are_at_calls(vary):
     [("all,-kill,-hold-request", "calls"), ("calls:job,-kill,-hold-request", "calls:job")],
 )
 def test_an_action_can_be_left_out(faults, kind):
-    kinds = prepare({**STACK, "nemesis": faults}).kinds
+    kinds = prepare({**STACK, "faults": faults}).kinds
     assert kinds[kind].choices == (
         "lose-response",
         "pause-caller",
@@ -54,14 +54,14 @@ def test_an_action_can_be_left_out(faults, kind):
 
 
 def test_an_adapter_gets_proxies_if_it_names_the_fault():
-    assert prepare({**ADAPTER, "nemesis": "lose-response"}).options.network == "proxies"
+    assert prepare({**ADAPTER, "faults": "lose-response"}).options.network == "proxies"
 
 
 @pytest.mark.medium
 @pytest.mark.parametrize(
     ("given", "problem"),
-    [({"network": "direct"}, "a direct network"), ({"nemesis": "calls,lose"}, "proxies cannot")],
+    [({"network": "direct"}, "a direct network"), ({"faults": "calls,lose"}, "proxies cannot")],
 )
 def test_a_network_without_proxies_is_refused(given, problem):
     with pytest.raises(InputError, match=problem):
-        prepare({**ADAPTER, "nemesis": "calls", **given})
+        prepare({**ADAPTER, "faults": "calls", **given})

@@ -72,7 +72,7 @@ async def test_nodes_crash_together_only_if_all_may_crash(monkeypatch, how, left
 
 
 def test_a_role_that_may_not_be_killed_is_not_killed_at_its_calls():
-    calls = prepare({"nemesis": "all"}, test=gong.Test(STACK)).kinds["calls"]()
+    calls = prepare({"faults": "all"}, test=gong.Test(STACK)).kinds["calls"]()
     link = next(link for link in calls.links if all(link))
 
     def actions(left_out):

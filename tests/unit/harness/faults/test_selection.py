@@ -101,7 +101,7 @@ def test_a_malformed_fault_is_refused(members, said):
     ],
 )
 def test_a_partition_that_cut_nothing_is_not_credited(place, said):
-    options = RunOptions(seed=1, nemesis=("all",), **place)
+    options = RunOptions(seed=1, faults=("all",), **place)
     effects = {"partition-one": 0, "partition-clients": 9}
     stats = FaultStats(dict.fromkeys(effects, 1), effects=effects, traits=KINDS)
     reason = why_faults_proved_nothing(options, Injected.of(stats))
@@ -112,7 +112,7 @@ def test_a_partition_that_cut_nothing_is_not_credited(place, said):
 
 @pytest.mark.parametrize(("caller", "is_decided"), [("worker", True), ("clients", False)])
 def test_a_partition_of_an_idle_link_does_not_void_the_other_faults(caller, is_decided):
-    options = RunOptions(seed=1, nemesis=("all",), network="proxies")
+    options = RunOptions(seed=1, faults=("all",), network="proxies")
     effects = {"partition-one": 0, "calls": 9}
     stats = FaultStats(dict.fromkeys(effects, 1), effects=effects, traits=KINDS)
     stats.calls.calls[Call(caller, "api", Namer().name(b"GET /"))] += 1
@@ -120,7 +120,7 @@ def test_a_partition_of_an_idle_link_does_not_void_the_other_faults(caller, is_d
 
 
 def test_a_fault_must_succeed_at_least_once():
-    options = RunOptions(seed=1, nemesis=("mine",))
+    options = RunOptions(seed=1, faults=("mine",))
     stats = FaultStats({"mine": 1}, errors={"mine": ["refused"]})
     assert "failed in every attempt: refused" in why_faults_proved_nothing(
         options, Injected.of(stats)

@@ -31,7 +31,7 @@ BROKEN = replace(HEALTHY, without_failover=frozenset({0}))
 @pytest.fixture
 def run(tmp_path, monkeypatch):
     perform = sharded_runs.runner(tmp_path, monkeypatch)
-    usual = {"nemesis_interval_s": None, "awaits_failovers": True, "extends_load": True}
+    usual = {"fault_interval_s": None, "awaits_failovers": True, "extends_load": True}
     return lambda truth, **given: perform(
         truth.system(), **usual | {"time_limit_s": 6, "rate": 6} | given
     )
@@ -55,15 +55,15 @@ def warnings(result):
     ("given", "has_trials"),
     [
         ({}, True),
-        ({"nemesis": ("kill",)}, False),
-        ({"nemesis": ("all", "kill-leader")}, False),
+        ({"faults": ("kill",)}, False),
+        ({"faults": ("all", "kill-leader")}, False),
         ({"awaits_failovers": False}, False),
         ({"overlap": True}, False),
         ({"vary": True}, False),
     ],
 )
 def test_only_named_faults_on_the_leader_without_a_timetable_are_trials(given, has_trials):
-    options = RunOptions(**{"nemesis": ("kill-leader",), "awaits_failovers": True} | given, seed=1)
+    options = RunOptions(**{"faults": ("kill-leader",), "awaits_failovers": True} | given, seed=1)
     plan = plan_for(options, options.named_faults)
     assert {bool(fault.trial) for fault in plan} == {has_trials}
 
@@ -103,7 +103,7 @@ def test_a_trial_that_the_time_limit_ends_after_a_success_is_not_measured(run):
 @slow
 def test_the_named_kinds_share_a_time_limit(run):
     faults = ("pause-leader", "kill-leader")
-    result = run(BROKEN, nemesis=faults, extends_load=False, time_limit_s=30, rate=2)
+    result = run(BROKEN, faults=faults, extends_load=False, time_limit_s=30, rate=2)
     assert [(f.fault, f.outcome) for f in result.failovers] == [(f, "missing") for f in faults]
 
 
@@ -134,7 +134,7 @@ def test_a_follower_that_never_serves_is_not_waited_for(run):
 
 @slow
 def test_a_timetable_blames_no_failover_that_waited_for_a_rejoin(run):
-    timetable = {"nemesis_interval_s": 6, "awaits_failovers": False, "extends_load": False}
+    timetable = {"fault_interval_s": 6, "awaits_failovers": False, "extends_load": False}
     truth = replace(HEALTHY, rejoin_s=12)
     result = run(truth, **timetable, time_limit_s=18, progress_within_s=3, rate=20)
     assert result.outcome == "passed", result.reason

@@ -37,10 +37,10 @@ def test_a_client_is_paused_during_maintenance_and_around_each_other_fault():
     ],
 )
 def test_a_test_can_leave_out_the_pauses_or_all_stalls(left_out, expected):
-    kinds = {name for run in searched(nemesis=("all", left_out)) for name in run.kinds}
+    kinds = {name for run in searched(faults=("all", left_out)) for name in run.kinds}
     assert kinds & {"stall-clients", "pause-client"} == expected
 
 
 def test_the_clients_of_the_own_store_cannot_be_stalled():
     with pytest.raises(InputError, match="only the clients of an adapter"):
-        prepare({"nemesis": ("stall-clients",), "virtual_time": True})
+        prepare({"faults": ("stall-clients",), "virtual_time": True})

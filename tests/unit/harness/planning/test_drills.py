@@ -26,13 +26,13 @@ def test_the_trials_fill_the_allowance_of_a_run_whatever_they_cost(drill, trial_
     def cpu_s(run):
         return 2 + trial_s * run.options.trials
 
-    runs, _ = planned_search(Cluster, 7, cpu_s=cpu_s, nemesis=drill, replicas=3)
+    runs, _ = planned_search(Cluster, 7, cpu_s=cpu_s, faults=drill, nodes=3)
     for run in runs[3:]:
         assert 0.7 <= cpu_s(run) / Costs().allowance_s(3) <= 1.2
 
 
 def test_a_run_takes_over_a_survey_only_with_its_workload_and_its_settings():
-    runs, _ = planned_search(Declaring, 20, nemesis="sole-witness", replicas=3)
+    runs, _ = planned_search(Declaring, 20, faults="sole-witness", nodes=3)
     pairs = [(a.options, b.options) for a, b in pairwise(runs) if b.options.handover.amounts]
     assert 6 < len(pairs) < 19
     for earlier, later in pairs:

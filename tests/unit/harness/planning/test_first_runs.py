@@ -33,7 +33,7 @@ def test_the_first_run_of_the_own_store_kills_the_leader_and_cuts_it_off(seed):
     (run,) = search(None, 1, first_seed=seed)
     assert {fault.kind for fault in run.plan[:2]} == {"kill-leader", "partition-leader"}
     assert run.plan[1].start_s < run.options.time_limit_s
-    assert run.options.replicas == 3
+    assert run.options.nodes == 3
 
 
 @pytest.mark.parametrize("jobs", [1, 2])
@@ -46,10 +46,8 @@ def test_a_search_opens_with_a_kill_and_a_partition_and_then_racing_writes(jobs)
 
 
 def test_the_opening_respects_the_faults_of_the_test():
-    assert set(search(Server, 1, nemesis=("all", "-partition"))[0].kinds) == {"kill-leader"}
-    assert {kind for run in search(Server, 2, nemesis=("pause",)) for kind in run.kinds} == {
-        "pause"
-    }
+    assert set(search(Server, 1, faults=("all", "-partition"))[0].kinds) == {"kill-leader"}
+    assert {kind for run in search(Server, 2, faults=("pause",)) for kind in run.kinds} == {"pause"}
 
 
 class Store:
@@ -62,19 +60,19 @@ class Library(gong.Embedded):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("given", [{}, {"nemesis": ("all",)}])
+@pytest.mark.parametrize("given", [{}, {"faults": ("all",)}])
 def test_an_embedded_store_gets_no_fault_of_the_connection_to_gong(given):
     runs = search(Library, 25, **given)
     assert set(runs[0].kinds) == {"kill", "power-cut"}
     assert not [need for run in runs for need in needs(run) if isinstance(need, Ability)]
     assert not [name for run in runs for name, _ in run.options.choices if name == "fault: break"]
-    assert "break" in search(Library, 1, nemesis=("break",))[0].kinds
+    assert "break" in search(Library, 1, faults=("break",))[0].kinds
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="only x86-64 has breakpoints")
 def test_runs_with_stalls_at_locks_or_in_clients_have_transactions_that_read_all_keys():
-    runs = search(Declaring, 9, replicas=1, workload="txn-list-append")
+    runs = search(Declaring, 9, nodes=1, workload="txn-list-append")
     reading_all = [run for run in runs if run.options.read_all_share]
     assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks", "stall-clients"}
 
@@ -126,7 +124,7 @@ def test_the_estimate_tells_costly_operations_from_costly_restarts(operation_s, 
 def test_a_server_that_is_costly_to_start_gets_longer_runs_and_the_result_says_so():
     def searched(start_s, **given):
         def cpu_s(run):
-            return usual_cpu_s(run) + start_s * run.options.replicas
+            return usual_cpu_s(run) + start_s * run.options.nodes
 
         runs, tally = planned_search(Server, 24, cpu_s=cpu_s, **given)
         length_s = sum([run.options.time_limit_s for run in runs if not run.options.trials][:9])

@@ -15,7 +15,7 @@ USUAL_NAMES = {"given", "chosen", "recommended"}
 
 
 def test_a_job_can_ask_for_each_option_with_its_declared_type():
-    with_commas = dict.fromkeys(("nemesis", "hosts"), str | Sequence[str])
+    with_commas = dict.fromkeys(("faults", "hosts"), str | Sequence[str])
     assert get_type_hints(PartialOptions) == {**TYPES, **with_commas}
 
 
@@ -36,5 +36,5 @@ def test_no_code_looks_for_an_option_that_does_not_exist():
     sources = [path.read_text() for path in HARNESS.rglob("*.py")]
     trees = [ast.parse(text) for text in sources if "PartialOptions" in text]
     names = {name for tree in trees for node in ast.walk(tree) for name in looked_up_names(node)}
-    assert "nemesis" in names
+    assert "faults" in names
     assert names <= TYPES.keys()

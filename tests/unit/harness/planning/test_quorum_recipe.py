@@ -17,12 +17,12 @@ def drills(sizes=(3, 3, 5), **given):
 
 
 def test_most_drills_of_a_default_search_have_five_nodes():
-    assert [run.options.replicas for run in drills()][:3] == [5, 3, 5]
+    assert [run.options.nodes for run in drills()][:3] == [5, 3, 5]
 
 
-@pytest.mark.parametrize("given", [{"replicas": 3}, {"sizes": (1, 3, 3)}, {"sizes": ()}])
+@pytest.mark.parametrize("given", [{"nodes": 3}, {"sizes": (1, 3, 3)}, {"sizes": ()}])
 def test_the_user_and_the_adapter_decide_the_size(given):
-    assert {run.options.replicas for run in drills(**given)} == {3}
+    assert {run.options.nodes for run in drills(**given)} == {3}
 
 
 def test_the_users_clients_and_time_limit_are_kept():
@@ -32,10 +32,10 @@ def test_the_users_clients_and_time_limit_are_kept():
 
 @pytest.mark.parametrize("nemesis", ["all,-partition", "all,-thin-quorums", "kill"])
 def test_a_test_without_partitions_has_no_drill(nemesis):
-    assert drills(nemesis=nemesis) == []
+    assert drills(faults=nemesis) == []
 
 
 def test_named_partitions_allow_no_resets():
-    assert {run.kinds["thin-quorums"].left_out for run in drills(nemesis="partition")} == {
+    assert {run.kinds["thin-quorums"].left_out for run in drills(faults="partition")} == {
         ("break",)
     }

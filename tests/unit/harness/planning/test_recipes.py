@@ -31,7 +31,7 @@ def use(monkeypatch):
 
 
 def all_faults(_):
-    return {"nemesis": ("all",)}
+    return {"faults": ("all",)}
 
 
 def test_each_round_owes_a_run_of_each_new_recipe_that_suits(use):

@@ -31,7 +31,7 @@ STACK = gong.Stack(
 )
 def test_each_run_repeats_one_allowed_outage_of_a_called_role(left_out, expected):
     outages = set()
-    for run in planned_search(STACK, 20, nemesis=("all", *left_out)).runs:
+    for run in planned_search(STACK, 20, faults=("all", *left_out)).runs:
         if run.options.fault_order == "repeated outage":
             assert len(run.plan) >= 10
             (outage,) = {fault.kind for fault in run.plan}

@@ -51,7 +51,7 @@ ERRORS = {"disk-write-error", "disk-sync-error", "disk-read-error"}
     ],
 )
 def test_a_storage_drill_has_only_the_faults_that_the_test_allows(drawn, recipe, nemesis, faults):
-    run, drill = drawn(recipe, nemesis=nemesis), recipe.replace(" ", "-")
+    run, drill = drawn(recipe, faults=nemesis), recipe.replace(" ", "-")
     assert (run and {*run.kinds[drill].faults()}) == faults
     if run:
         assert [each.kind for each in run.plan] == [drill] * run.options.trials
@@ -59,8 +59,8 @@ def test_a_storage_drill_has_only_the_faults_that_the_test_allows(drawn, recipe,
 
 
 def test_a_storage_drill_keeps_the_options_that_the_test_has_given(drawn):
-    options = drawn("housekeeping", replicas=5, keys=30, time_limit_s=20.0).options
-    assert (options.replicas, options.time_limit_s) == (5, 20)
+    options = drawn("housekeeping", nodes=5, keys=30, time_limit_s=20.0).options
+    assert (options.nodes, options.time_limit_s) == (5, 20)
     assert options.keys + options.write_once_keys == 30
 
 
@@ -69,7 +69,7 @@ def test_a_drill_refuses_maintenance_that_the_adapter_lacks():
         varied_maintenance = ("compact",)
 
     with pytest.raises(InputError, match="varied_maintenance"):
-        prepare({"nemesis": "sole-witness"}, test=gong.Test(Mistaken))
+        prepare({"faults": "sole-witness"}, test=gong.Test(Mistaken))
 
 
 def test_each_further_run_for_housekeeping_writes_more_and_waits_longer(drawn):
@@ -81,7 +81,7 @@ def test_each_further_run_for_housekeeping_writes_more_and_waits_longer(drawn):
 
 @pytest.mark.parametrize("seed", range(3))
 def test_a_node_that_has_just_returned_is_favoured_while_another_is_still_behind(drawn, seed):
-    plan = drawn("staggered outages", seed, replicas=5).plan
+    plan = drawn("staggered outages", seed, nodes=5).plan
     assert len(plan) >= 6
     for first, second, star in zip(plan[::3], plan[1::3], plan[2::3], strict=True):
         favoured, other = (first, second) if star.target == first.target else (second, first)
@@ -92,7 +92,7 @@ def test_a_node_that_has_just_returned_is_favoured_while_another_is_still_behind
 
 def test_staggered_outages_need_five_nodes_and_respect_exclusions(drawn):
     assert drawn("staggered outages") is None
-    run = drawn("staggered outages", replicas=5, nemesis="all,-partition")
+    run = drawn("staggered outages", nodes=5, faults="all,-partition")
     assert [name for name, _ in groupby(f.kind for f in run.plan[:3])] == ["kill", "kill-leader"]
 
 

@@ -29,6 +29,6 @@ USUAL = {*KINDS} - {"clock-jump"}
     ],
 )
 def test_the_kinds_follow_from_the_faults_of_the_test(faults, kinds):
-    runs, _ = planned_search(Server, 4, nemesis=tuple(faults.split(",")), replicas=5)
+    runs, _ = planned_search(Server, 4, faults=tuple(faults.split(",")), nodes=5)
     storm = next((run for run in runs if recipe(run) == "storm"), None)
     assert (storm and {*storm.options.handover.storm_kinds}) == kinds

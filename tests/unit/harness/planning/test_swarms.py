@@ -17,7 +17,7 @@ def _plain_machine(monkeypatch):
 
 
 def test_a_swarm_has_a_few_kinds_from_its_seed_and_lists_the_others_as_untested():
-    runs = [prepare({"nemesis": "swarm,-pause", "seed": s, "time_limit_s": 60}) for s in (1, 1, 2)]
+    runs = [prepare({"faults": "swarm,-pause", "seed": s, "time_limit_s": 60}) for s in (1, 1, 2)]
     assert runs[0].plan == runs[1].plan
     assert runs[0].kinds != runs[2].kinds
     for run in runs:
@@ -29,7 +29,7 @@ def test_a_swarm_has_a_few_kinds_from_its_seed_and_lists_the_others_as_untested(
 
 def test_all_and_swarm_exclude_each_other():
     with pytest.raises(InputError, match="either all or swarm"):
-        prepare({"nemesis": "all,swarm"})
+        prepare({"faults": "all,swarm"})
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -40,14 +40,14 @@ def test_a_run_of_a_search_names_the_faults_that_the_machine_rules_out(seed):
 
 
 def test_all_says_why_it_has_no_crash_points():
-    assert prepare({"nemesis": "all"}).faults_skipped["crash-points"] == "no FUSE"
+    assert prepare({"faults": "all"}).faults_skipped["crash-points"] == "no FUSE"
 
 
 @pytest.mark.parametrize("name", ["all", "crash-points"])
 def test_leaving_out_power_cuts_also_removes_them_from_crash_points(name, monkeypatch):
     monkeypatch.setattr(faults, "why_no_disks", lambda _: "")
-    assert prepare({"nemesis": name}).kinds["crash-points"].cuts_power
-    assert not prepare({"nemesis": f"{name},-power-cut"}).kinds["crash-points"].cuts_power
+    assert prepare({"faults": name}).kinds["crash-points"].cuts_power
+    assert not prepare({"faults": f"{name},-power-cut"}).kinds["crash-points"].cuts_power
 
 
 @pytest.mark.slow

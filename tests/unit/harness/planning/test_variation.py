@@ -66,7 +66,7 @@ def test_seeds_differ_in_their_load_and_their_faults():
 
 
 def test_what_was_given_is_kept():
-    prepared = runs(rate=7.0, time_limit_s=9.0, clients=3, nemesis="pause")
+    prepared = runs(rate=7.0, time_limit_s=9.0, clients=3, faults="pause")
     assert {(o.rate, o.time_limit_s, o.clients) for o in (r.options for r in prepared)} == {
         (7, 9, 3)
     }
@@ -78,8 +78,8 @@ def test_only_the_sizes_that_an_adapter_declares_are_drawn():
     class Scalable(Server):
         cluster_sizes = (3, 5)
 
-    assert values(runs(), "replicas") == {3}
-    assert values(runs(Scalable), "replicas") == {3, 5}
+    assert values(runs(), "nodes") == {3}
+    assert values(runs(Scalable), "nodes") == {3, 5}
 
 
 def test_only_some_runs_pay_for_the_file_system_or_the_network():
@@ -89,13 +89,13 @@ def test_only_some_runs_pay_for_the_file_system_or_the_network():
 
 
 def test_a_kind_that_is_left_out_is_never_drawn():
-    kinds = {kind for run in runs(nemesis="all,-partition") for kind in run.kinds}
+    kinds = {kind for run in runs(faults="all,-partition") for kind in run.kinds}
     assert kinds
     assert not [kind for kind in kinds if "partition" in kind or "new-leaders" in kind]
 
 
 def test_a_named_partition_is_also_aimed_but_a_named_kill_spares_the_majority():
-    assert values(runs(nemesis="partition,kill"), "drawn_faults") == {("partition-new-leaders",)}
+    assert values(runs(faults="partition,kill"), "drawn_faults") == {("partition-new-leaders",)}
 
 
 @pytest.mark.medium
@@ -112,10 +112,10 @@ def test_a_promise_of_progress_gets_runs_that_leave_a_majority_alone():
 
 def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
     class Advised(Server):
-        recommended = {"nemesis": ("slow",), "keys": 3}  # noqa: RUF012
+        recommended = {"faults": ("slow",), "keys": 3}  # noqa: RUF012
 
     prepared = runs(Advised)
-    assert values(prepared, "nemesis") - {()} == {("slow",), ("swarm",)}
+    assert values(prepared, "faults") - {()} == {("slow",), ("swarm",)}
     assert values(prepared, "keys") == {3}
 
 
@@ -129,7 +129,7 @@ def test_a_replay_draws_nothing_again():
 @pytest.mark.slow
 def test_maelstrom_nodes_are_not_killed_and_get_no_duplicates(monkeypatch):
     prepared = maelstrom_runs(monkeypatch)
-    assert values(prepared, "replicas") == {3, 5}
+    assert values(prepared, "nodes") == {3, 5}
     assert len(values(prepared, "settings")) > 1
     for run in prepared:
         assert run.plan
@@ -163,7 +163,7 @@ def test_a_search_tries_what_an_adapter_declares_and_names_the_rest():
     prepared = runs(Declaring)
     assert values(prepared, "settings") == {(), ("limit=1",), ("limit=2",)}
     assert values(prepared, "maintenance") == {(), ("leads",)}
-    assert values(prepared, "replicas") == {1, 3}
+    assert values(prepared, "nodes") == {1, 3}
 
 
 @pytest.mark.slow
@@ -194,13 +194,13 @@ def test_the_first_run_with_faults_of_disks_crashes_nodes_at_file_operations(fir
 
 @pytest.mark.medium
 def test_a_search_soon_performs_both_storage_drills():
-    prepared, _ = searched(Declaring, 18, replicas=1, virtual_time=True)
+    prepared, _ = searched(Declaring, 18, nodes=1, virtual_time=True)
     assert {("sole-witness",), ("housekeeping",)} <= values(prepared, "drawn_faults")
 
 
 @pytest.mark.slow
 def test_a_search_kills_all_nodes_during_stalls_and_after_maintenance():
-    prepared, _ = searched(Declaring, 25, replicas=3)
+    prepared, _ = searched(Declaring, 25, nodes=3)
     by_kinds = {run.options.drawn_faults: run for run in prepared}
     stalled = by_kinds["stall-threads", "kill-all"]
     for stall, kill in zip(stalled.plan[::2], stalled.plan[1::2], strict=True):
@@ -208,7 +208,7 @@ def test_a_search_kills_all_nodes_during_stalls_and_after_maintenance():
     assert stalled.options.workload == "kv"
     assert by_kinds["kill-after-maintenance",].options.settings
 
-    spared, _ = searched(Declaring, 25, replicas=3, nemesis="all,-kill-all")
+    spared, _ = searched(Declaring, 25, nodes=3, faults="all,-kill-all")
     assert not {"kill-all", "kill-after-maintenance"} & kinds_of(spared)
 
 
@@ -242,8 +242,8 @@ def test_trying_out_options_changes_no_adapter():
 
 
 def test_declarations_give_way_to_the_test():
-    prepared = runs(Declaring, workload="kv", settings=("limit=9",), nemesis="partition")
-    assert {(o.workload, o.settings, o.replicas) for o in (r.options for r in prepared)} == {
+    prepared = runs(Declaring, workload="kv", settings=("limit=9",), faults="partition")
+    assert {(o.workload, o.settings, o.nodes) for o in (r.options for r in prepared)} == {
         ("kv", ("limit=9",), 3)
     }
 
@@ -273,7 +273,7 @@ def test_a_search_injects_rare_faults_but_only_if_the_test_allows_them():
     assert rare <= kinds_of(prepared)
     assert not all(rare & {*run.kinds} for run in prepared)
     for given in (
-        {"nemesis": "all,-kill,-pause"},
+        {"faults": "all,-kill,-pause"},
         {"max_unavailable_s": 9.0},
         {"virtual_time": False},
     ):
@@ -314,4 +314,4 @@ def test_an_adapters_clock_fault_is_added_only_to_varied_runs_in_virtual_time():
     assert has_jumps(virtual_time=True)
     assert not has_jumps(virtual_time=False)
     assert not has_jumps(virtual_time=True, vary=False)
-    assert not has_jumps(virtual_time=True, nemesis="swarm")
+    assert not has_jumps(virtual_time=True, faults="swarm")

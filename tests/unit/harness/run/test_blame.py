@@ -92,8 +92,8 @@ class Store(gong.System):
 
 
 async def result_of(attributes, out, workload=None, *, is_in_search=False, **given):
-    options = {"clients": 3, "keys": 2, "rate": 10, "time_limit_s": 8, "nemesis_interval_s": 5}
-    options = RunOptions(**options | given, replicas=1, seed=1, out=out)
+    options = {"clients": 3, "keys": 2, "rate": 10, "time_limit_s": 8, "fault_interval_s": 5}
+    options = RunOptions(**options | given, nodes=1, seed=1, out=out)
     run = prepared(options, type("Changed", (Store,), attributes)(), workload=workload)
     run = replace(run, allowance=Allowance(is_in_search=is_in_search))
     directory = RunDirectory.create(options, model="kv")
@@ -112,7 +112,7 @@ async def test_only_an_operation_that_has_worked_can_fail_the_servers(
     if truth == "starts late":
         attributes["works_at"] = 2 if error in (KeyError, ValueError) else random.uniform(2, 12)
     faults = ("kill",) if truth == "breaks" or random.random() < 0.5 else ()
-    result = await result_of(attributes, tmp_path, nemesis=faults, time_limit_s=25)
+    result = await result_of(attributes, tmp_path, faults=faults, time_limit_s=25)
     expected = {"never works": "undecided", "starts late": "passed", "breaks": "failed"}
     assert result.outcome == expected[truth], (attributes, result.reason)
     if truth == "never works" and error is not Refused:
@@ -145,7 +145,7 @@ async def test_an_exception_in_a_hook_names_its_line(tmp_path, autojump_clock, h
     method.__code__ = method.__code__.replace(co_name=hook)
     method.__name__ = hook
     attributes = {hook: method, "broken": "put", "works_at": 0.5}
-    result = await result_of(attributes, tmp_path, nemesis=("kill",) if hook == "kill" else ())
+    result = await result_of(attributes, tmp_path, faults=("kill",) if hook == "kill" else ())
     assert result.outcome == "undecided"
     assert re.search(
         rf"adapter's {hook}\(\) raised {error.__name__}: .*{PLACE[:-1]}", result.reason
@@ -182,7 +182,7 @@ async def test_a_hook_that_misreads_after_a_restart_does_not_fail_the_servers(
         if self.was_killed:
             fail(error("x"))
 
-    result = await result_of({"after_start": after_start}, tmp_path, nemesis=("kill",))
+    result = await result_of({"after_start": after_start}, tmp_path, faults=("kill",))
     assert result.outcome == outcome, result.reason
     assert any(PLACE in each.text for each in result.findings)
 

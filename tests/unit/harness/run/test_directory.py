@@ -12,7 +12,7 @@ from gong.harness.run.stored.directory import RunDirectory
 
 
 def options(out: Path, seed: int = 7) -> RunOptions:
-    return RunOptions(seed=seed, out=out, nemesis=("kill-leader",), rate=100.0)
+    return RunOptions(seed=seed, out=out, faults=("kill-leader",), rate=100.0)
 
 
 def test_a_run_directory_is_named_after_workload_time_and_seed(tmp_path: Path) -> None:

@@ -120,6 +120,6 @@ def test_the_summary_names_the_data_directory_only_if_the_nodes_used_it(tmp_path
     directory = RunDirectory(tmp_path)
     record(directory.history, STALE)
     observed = observed_with(streaming=Streaming(alarm="stale read"))
-    options = RunOptions(seed=1, system="etcd", replicas=3, hosts=hosts, fail_fast=True)
+    options = RunOptions(seed=1, system="etcd", nodes=3, hosts=hosts, fail_fast=True)
     result, _ = result_of_run(options, directory, observed)
     assert (f"the data is in {tmp_path}/data" in summary_of(result)) is (not hosts)

@@ -77,7 +77,7 @@ class Failover(gong.System):
 
 async def run(system, tmp_path, **given):
     options = RunOptions(
-        **{"clients": 6, "keys": 2, "rate": 20, "time_limit_s": 8, "nemesis_interval_s": 5} | given,
+        **{"clients": 6, "keys": 2, "rate": 20, "time_limit_s": 8, "fault_interval_s": 5} | given,
         seed=1,
         out=tmp_path,
     )
@@ -112,20 +112,20 @@ async def test_a_system_that_may_start_slowly_may_also_recover_slowly(
             return is_healthy_meanwhile or node.number == 2 or not is_electing
 
     Slow.start_timeout_s = start_timeout_s
-    observed = await run(Slow(), tmp_path, nemesis=("kill-leader",))
+    observed = await run(Slow(), tmp_path, faults=("kill-leader",))
     assert (observed.healing.stuck is None) == (start_timeout_s == 90)
 
 
 @pytest.mark.slow
 async def test_a_long_election_is_not_polled_as_often_as_a_short_one(tmp_path, autojump_clock):
     system = type("Slow", (Failover,), {"election_s": 25})()
-    observed = await run(system, tmp_path, nemesis=("kill-leader",))
+    observed = await run(system, tmp_path, faults=("kill-leader",))
     assert observed.healing.stuck is None
     assert 0 < system.polls < 350
 
 
 async def test_a_leader_is_killed_under_load_even_at_a_low_rate(tmp_path, autojump_clock):
-    observed = await run(Failover(), tmp_path, nemesis=("kill-leader",), rate=2)
+    observed = await run(Failover(), tmp_path, faults=("kill-leader",), rate=2)
     assert [kill.in_flight for kill in observed.faults.kills] == [6]
 
 
@@ -142,6 +142,6 @@ async def test_a_kill_interrupts_requests_although_few_clients_reach_the_primary
         async def respond(self):
             await trio.lowlevel.checkpoint()
 
-    observed = await run(OnlyPrimary(), tmp_path, nemesis=("kill-leader",), clients=12)
+    observed = await run(OnlyPrimary(), tmp_path, faults=("kill-leader",), clients=12)
     [kill] = observed.faults.kills
     assert 0 < kill.in_flight < 10

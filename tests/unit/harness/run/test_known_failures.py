@@ -30,7 +30,7 @@ FINE = [("put", "a", 1), SYNC, ("get", "a", 1)]
 
 def judged(out, steps, *known, model="kv", nodes=1, workload=None, **seen):
     """Each step is a fault, or an operation with its key and its value. "lost" gets no response."""
-    options = replace(OPTIONS, out=out, nemesis=(), known_failure=known, replicas=nodes)
+    options = replace(OPTIONS, out=out, faults=(), known_failure=known, nodes=nodes)
     run, ticks = RunDirectory.create(options), count(0, 1_000_000)
     header = {"model": model, "nodes": nodes, "nemesis": []}
     if model != "kv":

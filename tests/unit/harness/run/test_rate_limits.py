@@ -40,7 +40,7 @@ def test_a_node_that_limits_its_rate_is_not_stuck(run, gap_s, outcome):
             return Limited(self)
 
     system = System(Truth(replicas=((1,), (1,), (1,)), names_shards=True))
-    result = run(system, nemesis=(), time_limit_s=4, rate=8)
+    result = run(system, faults=(), time_limit_s=4, rate=8)
     assert result.outcome == outcome, result.reason
 
 
@@ -62,7 +62,7 @@ def test_a_read_that_a_rate_limit_keeps_refusing_is_no_lost_data(run):
             return Limited(self)
 
     system = System(Truth(replicas=((1,),) * 12, names_shards=True))
-    result = run(system, nemesis=(), time_limit_s=8, rate=12)
+    result = run(system, faults=(), time_limit_s=8, rate=12)
     assert result.outcome == "undecided"
     assert "rate limit" in result.reason
 
@@ -155,5 +155,5 @@ def test_a_working_shard_does_not_excuse_the_others(run):
 @pytest.mark.parametrize("error", [ConnectionResetError(), TimeoutError(), http(500)])
 def test_other_errors_are_no_refusals(run, error):
     system = refusing(error, once=lambda _: trio.current_time() > 4, rest_s=60)
-    result = run(system, nemesis=(), time_limit_s=4, rate=8)
+    result = run(system, faults=(), time_limit_s=4, rate=8)
     assert (result.outcome, result.anomaly) == ("failed", "stuck")

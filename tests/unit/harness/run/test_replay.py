@@ -11,7 +11,7 @@ from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from tests.support.harness.fake_run import FakeRun, run
 
-GIVEN = {"nemesis": "kill,partition-one", "replicas": 3, "clients": 7, "time_limit_s": 40.0}
+GIVEN = {"faults": "kill,partition-one", "nodes": 3, "clients": 7, "time_limit_s": 40.0}
 
 
 @pytest.fixture(autouse=True)
@@ -41,11 +41,11 @@ def test_given_options_replace_stored_ones(stored):
     again = prepare_replay(path, {"clients": 2, "time_limit_s": first.plan[0].end_s})
     assert (again.options.clients, again.options.seed) == (2, first.options.seed)
     assert [fault.seed for fault in again.plan] == [first.plan[0].seed]
-    assert (again.options.nemesis, again.options.network) == (("kill",), "proxies")
+    assert (again.options.faults, again.options.network) == (("kill",), "proxies")
 
 
 def test_other_faults_get_a_new_plan(stored):
-    assert {f.kind for f in prepare_replay(stored[1], {"nemesis": "pause"}).plan} == {"pause"}
+    assert {f.kind for f in prepare_replay(stored[1], {"faults": "pause"}).plan} == {"pause"}
 
 
 def test_a_run_from_before_plans_is_repeated_at_its_interval(tmp_path):

@@ -87,9 +87,9 @@ class Store:
 
 
 def recorded(out, write, model="kv", **options):
-    options = replace(OPTIONS, out=out, nemesis=(), **{"replicas": 1} | options)
+    options = replace(OPTIONS, out=out, faults=(), **{"nodes": 1} | options)
     directory, ticks = RunDirectory.create(options), count(0, 1_000_000)
-    header = {"model": model, "nodes": options.replicas, "nemesis": []}
+    header = {"model": model, "nodes": options.nodes, "nemesis": []}
     with Recorder(directory.history, ticks.__next__, header=header) as recorder:
         write(recorder)
     run = prepared(options)
@@ -142,7 +142,7 @@ def test_a_cluster_may_miss_a_write_shortly_after_its_fault_but_that_gets_a_note
             recorder._clock()
         store.have("stale read")
 
-    run = recorded(tmp_path, write, known_failure=KNOWN, replicas=3)
+    run = recorded(tmp_path, write, known_failure=KNOWN, nodes=3)
     result = judge(*run, observed(asked=()))
     assert result.outcome == outcome
     assert any("after the fault had ended" in w for w in result.notes) == (outcome == "passed")

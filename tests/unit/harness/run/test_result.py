@@ -164,20 +164,20 @@ def test_a_pass_without_faults_says_so_and_suggests_all_faults(run):
 def test_one_request_in_flight_at_one_kill_is_enough(run):
     kills = [Kill(1, "1.1", 1, 0.4, "kill-leader"), Kill(2, "2.2", 0, 0.4, "kill-leader")]
     observed = observed_with(fault_stats=FaultStats({"kill-leader": 2}, kills))
-    result, _ = result_of(run, observed, nemesis=("kill-leader",))
+    result, _ = result_of(run, observed, faults=("kill-leader",))
     assert (result["outcome"], result["warnings"]) == ("passed", [])
 
 
 @pytest.mark.parametrize(("faults", "outcome"), [({}, "undecided"), ({"pause": 1}, "passed")])
 def test_all_faults_require_at_least_one(run, faults, outcome):
-    result, _ = result_of(run, observed_with(fault_stats=FaultStats(faults)), nemesis=("all",))
+    result, _ = result_of(run, observed_with(fault_stats=FaultStats(faults)), faults=("all",))
     assert result["outcome"] == outcome
 
 
 @pytest.mark.parametrize(("fault", "what"), [("slow", "traffic"), ("disk-slow", "disk I/O")])
 def test_an_exercise_passes_with_a_note_if_a_fault_had_no_effect(run, fault, what):
     stats = FaultStats({fault: 1}, effects={fault: 0}, traits={fault: KINDS[fault]})
-    result, _ = result_of(run, observed_with(fault_stats=stats), system=EXERCISE, nemesis=(fault,))
+    result, _ = result_of(run, observed_with(fault_stats=stats), system=EXERCISE, faults=(fault,))
     assert (result["outcome"], result["notes"]) == (
         "passed",
         [f"too quiet: {fault} affected no {what}"],
@@ -337,5 +337,5 @@ def test_the_promise_of_progress_applies_to_the_replicas_of_gongs_store(run):
         run.wait(1)
         run.recorder.fail(run.recorder.invoke(0, "put", 1, key="x"), "no leader")
     run.mark("restart", replica=1, ends=1)
-    result, _ = result_of(run, replicas=3, progress_within_s=2)
+    result, _ = result_of(run, nodes=3, progress_within_s=2)
     assert result["reason"].startswith("no progress: no write succeeded for 10.0 s")

@@ -152,14 +152,14 @@ async def run(
 ) -> tuple[Observed, RunDirectory, Progress]:
     options = RunOptions(
         protocol=protocol,
-        replicas=3,
+        nodes=3,
         clients=4,
         keys=2,
         rate=20.0,
         seed=1,
         time_limit_s=time_limit_s,
-        nemesis=nemesis,
-        nemesis_interval_s=2.0,
+        faults=nemesis,
+        fault_interval_s=2.0,
         fail_fast=fail_fast,
         out=tmp_path,
     )

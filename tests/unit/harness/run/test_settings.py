@@ -26,12 +26,12 @@ def servers_are_installed(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_levels_default_to_those_that_the_database_documents(given, isolation, consistency):
     options = prepare({"system": "postgres", **given}).options
     assert (options.isolation, options.consistency) == (isolation, consistency)
-    assert (options.workload[:4], options.replicas) == ("txn-", 1)
+    assert (options.workload[:4], options.nodes) == ("txn-", 1)
 
 
 def test_postgres_without_options_for_transactions_is_a_key_value_store() -> None:
     options = prepare({"system": "postgres", "settings": ("synchronous_commit=off",)}).options
-    assert (options.system, options.workload, options.replicas) == ("postgres", "kv", 3)
+    assert (options.system, options.workload, options.nodes) == ("postgres", "kv", 3)
 
 
 def test_a_replay_uses_the_same_levels_and_settings(tmp_path) -> None:
@@ -45,7 +45,7 @@ def test_a_replay_uses_the_same_levels_and_settings(tmp_path) -> None:
     [
         ({"isolation": "repeatable-read"}, "--isolation: .* one of read-uncommitted, serializable"),
         ({"consistency": "eventual"}, "--consistency: .*eventual"),
-        ({"replicas": 3}, "--nodes: the maximum for sqlite is 1"),
+        ({"nodes": 3}, "--nodes: the maximum for sqlite is 1"),
         ({"settings": ("synchronous",)}, "--setting: expected NAME=VALUE"),
         ({"settings": ("a; b=1",)}, "--setting: 'a; b' is not the name"),
         ({"system": "gong", "settings": ("a=1",)}, "--setting: gong takes no settings"),

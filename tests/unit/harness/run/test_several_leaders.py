@@ -213,7 +213,7 @@ def test_a_shard_that_never_serves_a_write_is_reported(run, base, faults):
         async def client(self, node):
             return ReadOnly(self)
 
-    result = run(Broken(Truth(replicas=PAIRS, names_shards=True)), nemesis=faults)
+    result = run(Broken(Truth(replicas=PAIRS, names_shards=True)), faults=faults)
     assert result.outcome == "undecided", result.reason
     assert any('put on key "k1" still failed' in each.text for each in result.findings)
 

@@ -112,7 +112,7 @@ def test_options_override_the_fields_of_a_test():
 
 def test_a_replay_loads_a_workload_and_a_fault_from_their_files():
     write()
-    parts = {"system": "Store", "workload": "workload", "nemesis": "Reset"}
+    parts = {"system": "Store", "workload": "workload", "faults": "Reset"}
     again = prepare_replay(stored({part: f"tickets.py:{parts[part]}" for part in parts}), {})
     assert again.options.workload == "custom"
     assert {fault.kind for fault in again.plan} == set(again.kinds) == {"reset"}
@@ -249,7 +249,7 @@ def test_the_fault_and_the_pytest_function_of_the_guides_work(tmp_path):
     endless = gong.Workload(lambda _: gong.Request("take"), invariants=[lambda _: True])
     faults = [guides["Compact"]()]
     guides["test"] = replace(
-        loaded(), workload=endless, faults=faults, rate=50, nemesis_interval_s=0.2
+        loaded(), workload=endless, faults=faults, rate=50, fault_interval_s=0.2
     )
     guides["test_tickets"](tmp_path)
     assert Path("called").exists()
@@ -268,7 +268,7 @@ def test_a_fault_that_cannot_work_is_reported_with_its_line(new, message):
     write(INJECT, new)
     endless = gong.Workload(lambda _: gong.Request("take"), invariants=[lambda _: True])
     test = replace(loaded(), workload=endless, faults=["tickets.py:Reset"], rate=100)
-    finished = gong.run(test, nemesis_interval_s=0.2)
+    finished = gong.run(test, fault_interval_s=0.2)
     assert finished.outcome == "undecided"
     assert message in finished.result["reason"]
 
@@ -332,8 +332,8 @@ def test_a_replay_names_all_stored_code_without_running_it():
     {
         **dict.fromkeys(("clients", "keys", "shards", "rate", "time_limit_s"), 0),
         **dict.fromkeys(("protocol", "coordination", "workload"), "other"),
-        "replicas": 10**9,
-        "nemesis_interval_s": -1,
+        "nodes": 10**9,
+        "fault_interval_s": -1,
         "seed": -1,
     }.items(),
 )

@@ -88,7 +88,7 @@ def test_kills_that_prove_nothing_leave_the_run_undecided(
 
 def test_every_nemesis_must_have_injected_a_fault(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
-    both = RunOptions(seed=1, nemesis=("kill-leader", "kill-all"))
+    both = RunOptions(seed=1, faults=("kill-leader", "kill-all"))
     _, why, code = conclude(run, observed(), both)
     assert code is ExitCode.UNDECIDED
     assert why is not None

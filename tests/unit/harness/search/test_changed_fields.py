@@ -26,7 +26,7 @@ class Nudge(gong.Fault):
 
 LOAD = gong.Workload(lambda context: gong.Request("get", "k"), model="kv")
 VALUES = {
-    "replicas": (3, 1),
+    "nodes": (3, 1),
     "time_limit_s": (30, 40),
     "seed": (1, 2),
     "virtual_time": (False, False),
@@ -34,7 +34,7 @@ VALUES = {
     "clients": (2, 3),
     "keys": (2, 3),
     "rate": (30, 40),
-    "nemesis_interval_s": (2, 3),
+    "fault_interval_s": (2, 3),
     "overlap": (True, False),
     "network": ("proxies", "direct"),
     "disk_model": ("posix", "ext4"),
@@ -137,7 +137,7 @@ def test_a_search_sets_and_clears_a_field_that_is_refused(decided, tmp_path, nam
 
 
 def test_a_search_replaces_the_system_as_a_run_does(decided):
-    changes = {"system": "sqlite", "settings": None, "replicas": None}
+    changes = {"system": "sqlite", "settings": None, "nodes": None}
     expected = decided(gong.run, TEST, **changes)
     assert expected is not None
     assert decided(gong.search, TEST, 1, **changes) == expected

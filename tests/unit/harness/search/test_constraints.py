@@ -49,7 +49,7 @@ def test_even_a_short_search_has_a_run_for_each_named_fault(prepared, gong):
     names = NAMED.removesuffix(",break")
     assert gong(*SEARCH, "--time=0.1", f"--faults={names}").code == 0
     assert len(prepared) == 3
-    assert {name for run in prepared for name in run.options.nemesis} == {*names.split(",")}
+    assert {name for run in prepared for name in run.options.faults} == {*names.split(",")}
 
 
 def test_a_search_is_undecided_if_no_run_with_a_named_fault_has_passed(prepared, gong):
@@ -87,7 +87,7 @@ def test_options_that_are_valid_only_together_do_not_keep_a_search_from_starting
 
 def test_a_named_kill_allows_the_other_kills_of_maelstrom_nodes_in_every_run():
     options = {"system": f"{MAELSTROM_TEST}:{sys.executable}", "workload": "lin-kv"}
-    options |= {"nemesis": ("all", "kill")}
+    options |= {"faults": ("all", "kill")}
     runs, _ = planned_search(Definition(), 8, **options)
     assert any("kill" not in run.options.named_faults for run in runs)
     assert not [run for run in runs if "-kill-all" in run.options.exclusions]
@@ -159,7 +159,7 @@ def test_a_fault_that_has_only_missed_a_run_is_untried_and_gets_no_advice(runs, 
     [
         ({"rate": 400}, {}, "contention", "recommended"),
         ({"max_unavailable_s": 9}, {}, "thin quorums", "recommended"),
-        ({"nemesis": ("all",), "time_limit_s": 10}, {}, "bulk data", "recommended"),
+        ({"faults": ("all",), "time_limit_s": 10}, {}, "bulk data", "recommended"),
         ({}, {"keys": 5}, "the workload set", "--keys"),
         ({}, {"consistency": "sequential"}, "the workload set", "--consistency"),
     ],

@@ -385,7 +385,7 @@ def test_the_check_of_a_failed_restart_does_not_wait_for_the_time_limit(tmp_path
 @pytest.mark.parametrize(("vary", "storms"), [(True, [5, 9]), (False, [])])
 def test_the_check_of_a_failover_also_has_storms_of_its_kinds(tmp_path, vary, storms):
     kinds = ("kill-leader", "partition-leader")
-    given = {"system": "gong", "vary": vary, "nemesis": kinds, "seed": 1, "out": tmp_path}
+    given = {"system": "gong", "vary": vary, "faults": kinds, "seed": 1, "out": tmp_path}
     run = RunDirectory.create(prepare_job(Job(options=given)).options)
     run.write_result(RunResult.of(failed()))
     steps = tuple(PlannedFault(kind=k, start_s=1, length_s=1, target="leader") for k in kinds)

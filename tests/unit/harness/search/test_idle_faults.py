@@ -26,7 +26,7 @@ def judged(tmp_path):
         stats = FaultStats(counts, effects=dict.fromkeys(faults, effects), traits=KINDS)
         if error:
             stats.errors[faults[0]] = [error]
-        run = prepared(RunOptions(seed=1, **{"nemesis": ("all",), **options}))
+        run = prepared(RunOptions(seed=1, **{"faults": ("all",), **options}))
         run = replace(run, allowance=Allowance(is_in_search=is_in_search))
         observed = observed_with(fault_stats=stats)
         observed = replace(observed, load=replace(observed.load, asked=("get", "put")))
@@ -70,7 +70,7 @@ def test_a_search_whose_faults_had_no_effect_is_undecided(judged):
 @pytest.mark.parametrize(
     ("fault", "given", "said"),
     [
-        ("disk-slow", {"nemesis": ("disk-slow",)}, "disk-slow affected no disk I/O"),
+        ("disk-slow", {"faults": ("disk-slow",)}, "disk-slow affected no disk I/O"),
         ("disk-slow", {"error": "refused"}, "disk-slow failed in every attempt"),
         ("partition-one", {"network": "proxies"}, "no partition affected any traffic"),
     ],
@@ -85,7 +85,7 @@ def test_a_mistake_in_the_test_is_still_noted(judged, fault, given, said):
 
 def test_an_idle_fault_does_not_hide_that_a_named_one_had_no_effect(judged):
     passed = judged("kill", effects=1)
-    idle = judged("disk-slow", "disk-full", effects=0, nemesis=("all", "disk-slow"))
+    idle = judged("disk-slow", "disk-full", effects=0, faults=("all", "disk-slow"))
     printed = summary(search_of(passed, passed, idle), is_verbose=True)
     assert "note: no verdict for 1 run: too quiet: disk-slow affected no disk I/O" in printed
 

@@ -196,7 +196,7 @@ def test_twelve_runs_have_each_workload_each_method_and_the_single_node():
     options = [run.options for run in planned_search(Versatile, 12).runs]
     assert options[0].workload == "watch"
     assert {each.workload for each in options} == {*Versatile.varied_workloads}
-    assert {each.replicas for each in options} == {1, 3}
+    assert {each.nodes for each in options} == {1, 3}
     kills = [each for each in options if each.drawn_faults == ("kill-after-maintenance",)]
     assert [each.maintenance for each in kills] == [("leads",), ("command",)]
 
@@ -209,8 +209,8 @@ def test_a_round_has_each_declared_size_workload_and_setting_with_any_faults(fau
         cluster_sizes = (3, 5, 7)
         varied_settings = {"mode": tuple("abcdefghij")}  # noqa: RUF012
 
-    runs, _ = planned_search(Versatile, 500, rounds=1, jobs=jobs, nemesis=faults)
-    assert {run.options.replicas for run in runs} == {3, 5, 7}
+    runs, _ = planned_search(Versatile, 500, rounds=1, jobs=jobs, faults=faults)
+    assert {run.options.nodes for run in runs} == {3, 5, 7}
     assert {run.options.workload for run in runs} == {*Versatile.varied_workloads}
     assert len({each for run in runs for each in run.options.settings}) == 10
 
@@ -219,7 +219,7 @@ def test_a_round_has_each_declared_size_workload_and_setting_with_any_faults(fau
 def test_the_concurrent_runs_of_a_stack_try_all_that_a_single_job_would():
     def tried(jobs):
         runs, _ = planned_search(STACK, 500, rounds=1, jobs=jobs, workload="kv")
-        return {(recipe(run), run.options.drawn_faults, run.options.nemesis) for run in runs}
+        return {(recipe(run), run.options.drawn_faults, run.options.faults) for run in runs}
 
     assert tried(30) == tried(1)
 
@@ -243,7 +243,7 @@ def test_a_rolling_upgrade_ends_with_its_last_failover_even_if_restarts_are_slow
     class Versioned(varied_systems.Server):
         versions = ("1", "2")
 
-    runs, _ = planned_search(Versioned, 8, nemesis=tuple(faults.split(",")))
+    runs, _ = planned_search(Versioned, 8, faults=tuple(faults.split(",")))
     run = next(run for run in runs if recipe(run) == "rolling upgrade")
     kinds = [fault.kind for fault in run.plan]
     turn = kinds[: len(kinds) // 3]
@@ -258,7 +258,7 @@ def test_each_secret_value_of_a_setting_is_tried_and_none_is_named():
         varied_workloads = ()
         varied_settings = {"password": ("opensesame1", "opensesame2")}  # noqa: RUF012
 
-    runs, tally = planned_search(Guarded, 50, rounds=1, nemesis="kill")
+    runs, tally = planned_search(Guarded, 50, rounds=1, faults="kill")
     assert len({each for run in runs for each in run.options.settings}) == 2
     assert "opensesame" not in f"{tally.result(None)} {tally.rounds.current}"
 

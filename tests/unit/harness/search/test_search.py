@@ -162,7 +162,7 @@ def test_wrong_arguments_are_refused_before_any_run(runs, gong, arguments, messa
 def test_a_maelstrom_test_may_have_more_nodes_than_other_runs(runs, gong):
     test = ("maelstrom", "test", "-w", "broadcast", "--bin", sys.executable, "--node-count=25")
     assert gong(*test, "--search=0.05", "--seed=1", "--no-virtual-time").code == 0
-    assert prepare(runs.calls[0]).options.replicas == 25
+    assert prepare(runs.calls[0]).options.nodes == 25
 
 
 def test_a_search_says_where_its_cpu_time_went(runs, gong):

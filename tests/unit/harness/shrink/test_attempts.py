@@ -30,7 +30,7 @@ def test_failures_of_one_kind_differ_if_their_subjects_are_known_to(tmp_path, ot
     ],
 )
 def test_a_shrunk_run_owes_only_the_faults_that_it_has_kept(tmp_path, changes, owed):
-    options = RunOptions(out=tmp_path, nemesis=("kill", "pause"))
+    options = RunOptions(out=tmp_path, faults=("kill", "pause"))
     run = RunDirectory.create(options)
     starts = {"kill": 1, "pause": 3}
     run.write_plan(tuple(PlannedFault(kind=k, start_s=s, length_s=1) for k, s in starts.items()))

@@ -156,7 +156,7 @@ def test_both_names_of_an_option_give_the_same_cells(runs, gong, text, arguments
     assert [(cell["name"], cell["outcome"]) for cell in cells] == [
         (f"gong kill replicas={nodes}", "failed") for nodes in (3, 4)
     ]
-    assert runs.calls[0] == {"replicas": 3, "nemesis": "kill", "nemesis_interval_s": 2, "seed": 1}
+    assert runs.calls[0] == {"nodes": 3, "faults": "kill", "fault_interval_s": 2, "seed": 1}
 
 
 @pytest.mark.medium
@@ -236,11 +236,11 @@ def test_a_suite_that_version_0_4_0_stored_with_its_secrets_resumes_and_loses_th
 
 def test_workers_get_relative_paths_to_tests_and_faults(runs, tmp_path):
     job = Job(
-        options={"test": f"{tmp_path}/a.py", "nemesis": f"kill,{tmp_path}/a.py:Cut", "tls": True}
+        options={"test": f"{tmp_path}/a.py", "faults": f"kill,{tmp_path}/a.py:Cut", "tls": True}
     )
     assert portable_job(job).options == {
         "test": "a.py",
-        "nemesis": ("kill", "a.py:Cut"),
+        "faults": ("kill", "a.py:Cut"),
         "tls": True,
     }
 

@@ -183,7 +183,7 @@ def test_default_kills_spare_the_container_of_a_singleton(load):
     ).system
 
     def kinds(command, *named, drawn=()):
-        options = RunOptions(commands=(command,), nemesis=("all", *named), drawn_faults=drawn)
+        options = RunOptions(commands=(command,), faults=("all", *named), drawn_faults=drawn)
         return _Peers(stack).kinds(dict(KINDS), options)
 
     [host] = stack.commands[1].nodes

@@ -37,7 +37,7 @@ def test_all_is_the_default_and_has_every_role_and_link():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("given", [{"nemesis": ("swarm",)}, {"vary": True}])
+@pytest.mark.parametrize("given", [{"faults": ("swarm",)}, {"vary": True}])
 def test_swarms_and_varied_runs_reach_every_role(given):
     kinds = {f.kind for seed in range(50) for f in prepared(**given, seed=seed).plan}
     assert {"kill:worker", "partition:api-db"} <= kinds
@@ -106,9 +106,9 @@ def test_a_wrong_target_is_refused(name, message):
 
 def test_only_a_stack_has_roles_and_its_size_is_fixed():
     with pytest.raises(gong.InputError, match="has no roles"):
-        prepare({"nemesis": ("kill:db",)})
+        prepare({"faults": ("kill:db",)})
     with pytest.raises(gong.InputError, match="`count` of each service"):
-        prepared(replicas=3)
+        prepared(nodes=3)
 
 
 def test_only_the_targets_of_a_disk_fault_get_gongs_disk():
@@ -123,7 +123,7 @@ def test_the_manuals_shop_has_each_fault_that_the_manual_aims():
     exec(blocks(read("applications/tutorial.md"), "python")[1], names)
     examples = re.findall(r"`([a-z-]+:(?:worker|api|db|clients)[^`]*)`", page)
     kinds = registry_for(
-        replace(prepared().options, nemesis=tuple(examples)), (), Application(names["shop"])
+        replace(prepared().options, faults=tuple(examples)), (), Application(names["shop"])
     )
     assert len(examples) > 10
     assert set(examples) <= kinds.keys()

@@ -29,7 +29,7 @@ def test_each_fault_gets_runs_in_which_no_other_hides_its_effect(given):
 @pytest.mark.parametrize(
     ("stack", "given", "absent"),
     [
-        (STACK, {"nemesis": ("all", "-half-open", "-kill")}, {"half-open", "terminate"}),
+        (STACK, {"faults": ("all", "-half-open", "-kill")}, {"half-open", "terminate"}),
         (STACK, {"virtual_time": False}, {"half-open"}),
         (ALONE, {}, {"half-open", "cut-response"}),
     ],
@@ -48,10 +48,10 @@ def test_a_search_leaves_out_what_is_excluded_or_impossible(stack, given, absent
     ],
 )
 def test_all_restarts_each_role_gracefully_that_may_be_killed(left_out, expected):
-    run = prepare({"nemesis": ("all", left_out)}, test=gong.Test(STACK))
+    run = prepare({"faults": ("all", left_out)}, test=gong.Test(STACK))
     assert {name for name in run.kinds if name.startswith("terminate")} == expected
 
 
 def test_half_open_connections_are_refused_in_real_time():
     with pytest.raises(InputError, match="virtual"):
-        prepare({"nemesis": "half-open", "virtual_time": False}, test=gong.Test(STACK))
+        prepare({"faults": "half-open", "virtual_time": False}, test=gong.Test(STACK))

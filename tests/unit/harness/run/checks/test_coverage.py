@@ -29,7 +29,7 @@ def test_a_restarted_node_may_serve_long_before_it_is_healthy(tmp_path, monkeypa
             return super().leader_of(shard) if stops else 1
 
     system, run = System(Truth(replicas=((1,),), names_shards=True)), runner(tmp_path, monkeypatch)
-    result = run(system, nemesis=("kill",), nemesis_interval_s=2, time_limit_s=12, rate=40)
+    result = run(system, faults=("kill",), fault_interval_s=2, time_limit_s=12, rate=40)
     assert result.faults
     assert ("kept answering" in str(result.findings)) != stops
 

@@ -18,7 +18,7 @@ S = 10**9
 BEGINS, REPAIRED = 2 * S, 2.5 * S
 """The fault ends at 3 s, when its node has restarted."""
 CASES = list(product([1.9, 2.2, 2.7, 3.1, 10], ["n1", "n2"], [0, 1]))
-ANY_LOAD = replace(OPTIONS, nemesis=(), rate=0.1)
+ANY_LOAD = replace(OPTIONS, faults=(), rate=0.1)
 
 
 def run_with_disk_fault(out, hits, fault="full"):

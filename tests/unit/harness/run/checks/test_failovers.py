@@ -29,8 +29,8 @@ def run(tmp_path, monkeypatch):
 
     def run(system, *faults, **given):
         system = system.system() if isinstance(system, RoutedTruth) else system
-        usual = {"nemesis_interval_s": None, "time_limit_s": 6, "extends_load": True, "rate": 15}
-        return perform(system, nemesis=faults, **usual | given)
+        usual = {"fault_interval_s": None, "time_limit_s": 6, "extends_load": True, "rate": 15}
+        return perform(system, faults=faults, **usual | given)
 
     return run
 
@@ -191,30 +191,30 @@ def test_a_search_without_an_election_after_a_named_kill_is_undecided(run):
 
 def test_rapid_kills_restart_the_old_leader_as_soon_as_it_has_a_successor(run):
     truth = RoutedTruth(replicas=ONE, election_s=1, warm_up_s=1)
-    result = run(truth, "kill-leader", nemesis_interval_s=4, time_limit_s=12)
+    result = run(truth, "kill-leader", fault_interval_s=4, time_limit_s=12)
     assert [each.outcome for each in result.failovers] == [*["not measured"] * 3, "served"]
     assert [int(each.start_s) // 2 for each in result.failovers[:3]] == [1, 3, 5]
     assert result.outcome == "passed"
 
 
 def test_only_a_run_without_a_time_limit_is_extended():
-    options = prepare({"nemesis": ("kill-leader",)}).options
+    options = prepare({"faults": ("kill-leader",)}).options
     assert options.extends_load
     assert prepare(restated(options, {})).options.extends_load
     assert not prepare(restated(options, {"time_limit_s": 5})).options.extends_load
-    assert not prepare({"nemesis": ("kill-leader",), "time_limit_s": 20}).options.extends_load
+    assert not prepare({"faults": ("kill-leader",), "time_limit_s": 20}).options.extends_load
 
 
 @pytest.mark.parametrize(
-    ("given", "outcome"), [({}, "served"), ({"nemesis_interval_s": 5}, "not measured")]
+    ("given", "outcome"), [({}, "served"), ({"fault_interval_s": 5}, "not measured")]
 )
 def test_within_a_time_limit_only_the_users_own_interval_cuts_a_failover_short(run, given, outcome):
-    options = prepare({"nemesis": ("kill-leader",), "time_limit_s": 12} | given).options
+    options = prepare({"faults": ("kill-leader",), "time_limit_s": 12} | given).options
     result = run(
         RoutedTruth(replicas=TWO, election_s=1, warm_up_s=1),
         "kill-leader",
         time_limit_s=12,
-        nemesis_interval_s=5,
+        fault_interval_s=5,
         extends_load=options.extends_load,
         awaits_failovers=options.awaits_failovers,
     )
@@ -223,9 +223,9 @@ def test_within_a_time_limit_only_the_users_own_interval_cuts_a_failover_short(r
 
 
 def test_a_replay_waits_for_the_same_failovers_unless_it_gets_an_interval():
-    options = prepare({"nemesis": ("kill-leader",)}).options
+    options = prepare({"faults": ("kill-leader",)}).options
     assert prepare(restated(options, {"time_limit_s": 5})).options.awaits_failovers
-    assert not prepare(restated(options, {"nemesis_interval_s": 2})).options.awaits_failovers
+    assert not prepare(restated(options, {"fault_interval_s": 2})).options.awaits_failovers
     older = replace(options, awaits_failovers=False)
     assert not prepare(restated(older, {})).options.awaits_failovers
 
