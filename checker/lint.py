@@ -16,7 +16,6 @@ from gong.checker.budget import Meter, with_memory_limit
 from gong.checker.doubting.readings import keys_of, twins
 from gong.checker.doubting.recording import WALL_CLOCK, mixed_clocks, without_key
 from gong.checker.errors import CheckerError
-from gong.checker.explain.wording.phrases import count_of
 from gong.checker.formal import check
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import first_rows, place_of
@@ -43,6 +42,7 @@ from gong.checker.verdict import (
 from gong.history import History, Operation, Outcome
 from gong.history.operation import READS
 from gong.history.schema.kinds import meaning_of
+from gong.plurals import count_of
 
 OPERATIONS_MAX: Final = 50_000
 """The number of operations to examine. A recorder's mistakes appear early, and lint must be fast.

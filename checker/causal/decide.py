@@ -6,7 +6,6 @@ from typing import Final
 from gong.checker.causal.explain import Explainer
 from gong.checker.causal.sessions import INITIAL, Sessions
 from gong.checker.errors import UnsupportedError
-from gong.checker.explain.wording.phrases import count_of
 from gong.checker.explain.wording.timeline import place
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
@@ -19,6 +18,7 @@ from gong.checker.transactions.rw_register import causal_violation
 from gong.checker.verdict import Counterexample, Linearizable, Verdict
 from gong.history import History, Operation
 from gong.history.operation import TRANSACTION
+from gong.plurals import count_of
 
 _SCOPE: Final = (
     "Causal consistency allows stale reads, so this does not show that writes reach other sessions."

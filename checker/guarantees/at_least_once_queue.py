@@ -18,7 +18,7 @@ from collections.abc import Container, Hashable, Sequence
 from typing import ClassVar, Final
 
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import count_of, times
+from gong.checker.explain.wording.phrases import times
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import last_update
 from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
@@ -30,6 +30,7 @@ from gong.checker.values import Value, show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History, Outcome
 from gong.history.operation import reports_empty
+from gong.plurals import count_of
 
 _FINAL_DEQUEUE: Final = "final-dequeue"
 """A dequeue of a drain that takes several requests. The drain ends when one returns no message."""

@@ -16,7 +16,6 @@ from typing import ClassVar, Final
 
 from gong.checker.errors import ModelError
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import count_of
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import (
     READS,
@@ -31,6 +30,7 @@ from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.values import Value, show
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History, Outcome
+from gong.plurals import count_of
 
 WRONG_TOTAL: Final = "wrong total"
 

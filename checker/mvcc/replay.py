@@ -14,7 +14,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import count_of
 from gong.checker.guarantees.tally import Line
 from gong.checker.limits import watched
 from gong.checker.mvcc import findings
@@ -23,6 +22,7 @@ from gong.checker.mvcc.records import Change, Comparison, Key, Records, Snapshot
 from gong.checker.mvcc.streams import Segment
 from gong.checker.mvcc.writers import Writers
 from gong.checker.values import show
+from gong.plurals import count_of
 
 _REVISION: Final = itemgetter(2)
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.checker.explain.wording.phrases import all_of, count_of
+from gong.checker.explain.wording.phrases import all_of
 from gong.checker.models.isolation import ANOMALIES, LEVELS, IsolationClaim, KeyRule, Level
 from gong.checker.models.predicates import initial_rows
 from gong.checker.transactions.found import Assumption, BadRow, Proof, ReadAnomaly
@@ -29,6 +29,7 @@ from gong.checker.verifier.transactions.evidence import (
 )
 from gong.history import Operation, Outcome
 from gong.history.positions import line_in_file
+from gong.plurals import count_of
 
 _VERDICTS: Final = {True: "holds", False: "is violated", None: "is undecided"}
 

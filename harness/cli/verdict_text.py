@@ -15,6 +15,7 @@ from gong.checker import (
 from gong.harness.formatting.plurals import violated_keys_text
 from gong.harness.formatting.verdict_json import as_json
 from gong.history import Operation
+from gong.plurals import count_of
 
 __all__ = ["as_json", "headline", "in_words"]
 
@@ -35,7 +36,7 @@ def in_words(
 def headline(verdict: Verdict, consistency: str, seconds: float) -> str:
     """Return the first line: the verdict, and what was checked."""
     numbers = verdict.statistics
-    judged = "1 operation" if numbers.operations == 1 else f"{numbers.operations} operations"
+    judged = count_of(numbers.operations, "operation")
     if numbers.partitions > 1:
         judged += f" on {numbers.partitions} keys"
     judged += f": {numbers.ok} ok, {numbers.failed} failed, {numbers.crashed} unknown"

@@ -6,7 +6,6 @@ from gong.checker.explain.findings import Mention, Precedence
 from gong.checker.explain.wording.phrases import (
     Words,
     all_of,
-    count_of,
     is_over,
     precedes,
     sentences,
@@ -18,6 +17,7 @@ from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import INSERTS, an_operation
 from gong.checker.values import show, token
+from gong.plurals import count_of
 
 
 def _rule(model: Model) -> str:

@@ -3,9 +3,10 @@
 from gong.checker.explain import findings
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import Mention
-from gong.checker.explain.wording.phrases import Words, count_of, sentences, words_for
+from gong.checker.explain.wording.phrases import Words, sentences, words_for
 from gong.checker.explain.wording.timeline import Timeline
 from gong.checker.values import show
+from gong.plurals import count_of
 
 
 def _is_exact(read: Mention) -> bool:

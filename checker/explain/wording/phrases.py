@@ -11,6 +11,7 @@ from gong.checker.explain.wording.timeline import Timeline
 from gong.checker.model import Model, State
 from gong.checker.values import show
 from gong.history import Operation
+from gong.plurals import count_of
 
 _CHOICES_MAX: Final = 8
 """The number of choices that are listed before "and n more". A reader compares a handful at most."""
@@ -49,11 +50,6 @@ def all_of(items: Iterable[str]) -> str:
     """Return `3`, or `1, 2 and 3`."""
     *others, last = items
     return f"{', '.join(others)} and {last}" if others else last
-
-
-def count_of(number: int, noun: str) -> str:
-    """Return `1 add` or `2 adds`."""
-    return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def allowing_for(unknown: findings.UnknownUpdates, timeline: Timeline) -> str:

@@ -9,7 +9,6 @@ from gong.checker.explain.findings import Mention, Precedence
 from gong.checker.explain.wording.phrases import (
     Words,
     all_of,
-    count_of,
     is_observer,
     missing_write,
     precedes,
@@ -18,6 +17,7 @@ from gong.checker.explain.wording.phrases import (
 )
 from gong.checker.explain.wording.timeline import Timeline
 from gong.checker.values import show, token
+from gong.plurals import count_of
 
 
 class _Terms(NamedTuple):

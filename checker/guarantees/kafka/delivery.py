@@ -8,7 +8,6 @@ from math import inf
 from typing import Final
 
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import count_of
 from gong.checker.guarantees.final_reads import last_update
 from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
 from gong.checker.guarantees.kafka.order import lowest_successors, offset_or_last
@@ -24,6 +23,7 @@ from gong.checker.guarantees.tally import Line, Tally
 from gong.checker.limits import watched
 from gong.checker.values import show
 from gong.history import Outcome
+from gong.plurals import count_of
 
 TORN_TRANSACTION: Final = "torn transaction"
 

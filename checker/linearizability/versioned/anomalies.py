@@ -12,7 +12,7 @@ from typing import Final
 
 from gong.checker.counterexamples import counterexample_of
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import count_of, is_over
+from gong.checker.explain.wording.phrases import is_over
 from gong.checker.limits import watched
 from gong.checker.linearizability.versioned.versions import ANY, Versions, written_by
 from gong.checker.support.shrink_steps import Rule, Step
@@ -20,6 +20,7 @@ from gong.checker.values import show, token
 from gong.checker.verdict import Counterexample
 from gong.history import Operation, Outcome
 from gong.history.operation import READS
+from gong.plurals import count_of
 
 SKIPPED_OFFSET: Final = "skipped offset"
 FALSE_MISMATCH: Final = "false mismatch"
