@@ -17,6 +17,6 @@ def charge_unless_charged(order_id):
         payments.post("/charges", json={"order_id": order_id}).raise_for_status()
 
 
-CHARGES = {None: charge_with_key, "expired-lock": charge_unless_charged}
-worker.charge = CHARGES[os.environ.get("BUG")]
+CHARGES = {"none": charge_with_key, "expired-lock": charge_unless_charged}
+worker.charge = CHARGES[os.environ.get("BUG", "none")]
 worker.main()
