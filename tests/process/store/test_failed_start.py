@@ -48,7 +48,7 @@ async def test_a_run_whose_cluster_does_not_start_is_undecided_and_says_why(
             return [taken, *free_ports(count - 1, random)]
 
         monkeypatch.setattr("gong.harness.store.cluster.free_ports", with_one_taken)
-        options = RunOptions(replicas=3, seed=1, out=tmp_path)
+        options = RunOptions(nodes=3, seed=1, out=tmp_path)
         with trio.fail_after(TIMEOUT_S):
             observed = await run_cluster(
                 prepared(options), RunDirectory.create(options), Progress()
