@@ -96,8 +96,6 @@ def run_process(
                 remembered=await load_remembered(config, replica),
             ) as opened:
                 has_begun = True
-                if len(hosted) == 1 and not config.has_delays:
-                    opened.readers.may_linger = opened.driver.storage.is_idle
                 yield opened
         except Diverged as error:
             await diverged.say_so(config, replica, error, told)

@@ -42,14 +42,6 @@ thread sleeps during the pause, which is shorter than an fsync on the same threa
 BATCH_WAIT_S: Final = 0.02
 """The longest wait for a batch even if data keeps arriving, so that other tasks get to run."""
 
-LINGER_S: Final = 0.001
-"""How long a busy reader that owns its thread waits in its own epoll, which has no finer timeout. A
-wait through Trio costs four more system calls, and about a sixth of a lone request's CPU time.
-"""
-
-LINGERING_S_MAX: Final = 0.002
-"""After this long, it returns to Trio, whose sockets and timers it has not watched meanwhile."""
-
 Take = Callable[[bytes], bool]
 """Consumes at least one byte without blocking. It returns False to stop reading for now."""
 
@@ -105,8 +97,6 @@ class Readers:
         self._epoll: select.epoll | None = None
         self._readers: dict[int, _Reader] = {}
         """By file descriptor."""
-        self.may_linger: Callable[[], bool] = lambda: False
-        """Whether all other events of this thread can wait for a few milliseconds."""
 
     @asynccontextmanager
     async def open(
@@ -129,12 +119,8 @@ class Readers:
 
     async def _run(self, epoll: "select.epoll", before: Callable[[], None], after: After) -> None:
         while True:
-            began = trio.current_time()
             await trio.lowlevel.wait_readable(epoll.fileno())
-            now = trio.current_time()
-            no_wait_at = now + BATCH_WAIT_S
-            # After a longer pause, the next data is probably not about to arrive either.
-            linger_until = now + LINGERING_S_MAX if now < began + LINGER_S else now
+            no_wait_at = trio.current_time() + BATCH_WAIT_S
             rounds, waits = 0, False
             ready = epoll.poll(0)
             while ready:
@@ -151,16 +137,10 @@ class Readers:
                     if not ready:
                         before()
                         after(False)
-                elif trio.current_time() < linger_until and self._is_alone():
-                    ready = epoll.poll(LINGER_S)
                 elif rounds < ROUNDS_MAX:
                     ready = epoll.poll(0)
                 else:
                     break
-
-    def _is_alone(self) -> bool:
-        """Whether this task may block the thread, because no other task has work."""
-        return self.may_linger() and not trio.lowlevel.current_statistics().tasks_runnable
 
     def _read_all(self, ready: list[tuple[int, int]]) -> None:
         """Read one chunk from each descriptor that epoll has reported, and pass it on."""

@@ -152,10 +152,6 @@ class StorageStage:
         """Whether the journal is about to be replaced, so that its length means nothing."""
         return self._switches > 0 or self._compaction is not None
 
-    def is_idle(self) -> bool:
-        """Whether no work is queued, and none waits for a thread."""
-        return not (self._works or self._is_saving)
-
     @property
     def has_room(self) -> bool:
         """Whether more may be submitted."""

@@ -2,7 +2,6 @@
 
 import os
 import select
-import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 
@@ -396,45 +395,3 @@ async def test_reading_one_chunk_at_a_time_keeps_a_flood_from_starving_other_str
         nursery.start_soon(far.send_all, bytes(3 * CHUNK_BYTES))
         await readers.read(near, take)
     assert max(sizes) <= CHUNK_BYTES
-
-
-@pytest.mark.medium
-@pytest.mark.skipif(not HAS_EPOLL, reason="this system has no epoll")
-@pytest.mark.parametrize("wakes_a_task", [False, True])
-async def test_a_lingering_reader_delays_timers_but_no_task_that_has_work(
-    wakes_a_task: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("gong.node.readers.LINGER_S", 30)
-    monkeypatch.setattr("gong.node.readers.LINGERING_S_MAX", 30)
-    readers, timer = Readers(), trio.CancelScope()
-    readers.may_linger = lambda: True
-    order: list[bytes] = []
-
-    def send_later() -> None:
-        time.sleep(0.02)
-        os.write(far.socket.fileno(), b"last")
-
-    def take(data: bytes) -> bool:
-        order.append(data)
-        if data == b"first" and wakes_a_task:
-            timer.cancel()
-        elif data == b"first":
-            timer.deadline = trio.current_time() + 0.001
-            trio.lowlevel.start_thread_soon(send_later, lambda done: done.unwrap())
-        return data == b"first"
-
-    async def wait() -> None:
-        with timer:
-            await trio.sleep_forever()
-        order.append(b"other task")
-        if wakes_a_task:
-            await far.send_all(b"last")
-
-    began = time.monotonic()
-    async with readers.open(), connected() as (near, far), trio.open_nursery() as tasks:
-        tasks.start_soon(wait)
-        await wait_all_tasks_blocked()
-        os.write(far.socket.fileno(), b"first")
-        await readers.read(near, take)
-    assert order.index(b"other task") == (1 if wakes_a_task else 2)
-    assert time.monotonic() < began + 30
