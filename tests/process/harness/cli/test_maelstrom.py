@@ -10,6 +10,7 @@ import pytest
 
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.maelstrom import running
+from gong.harness.run.phases import load as load_phase
 from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.workloads import limit
@@ -39,7 +40,7 @@ for line in sys.stdin:
 @pytest.fixture
 def run(tmp_path, capsys, monkeypatch):
     """Runs a test of a fixed number of operations, however long they take."""
-    monkeypatch.setattr(running.Running, "_paced", lambda _, load: limit(load, OPERATIONS))
+    monkeypatch.setattr(load_phase, "_paced", lambda load, *_: limit(load, OPERATIONS))
     monkeypatch.setattr(running.Running, "stop_loading", lambda _: None)
 
     def call(options: str, *node: str) -> dict[str, Any]:
