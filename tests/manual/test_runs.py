@@ -30,6 +30,7 @@ NOT_RUN = {
     ): "It needs other machines. test_remote_hosts.py compares its output.",
     ("measurements.md", "benchmarks.blind"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
+    ("measurements.md", "benchmarks.harness.fix_loop"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     (
         "measurements.md",
