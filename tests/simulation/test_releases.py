@@ -23,7 +23,7 @@ FOUND_BY = {
     "drop-by-majority": (1, NOT_DROPPED),
     "excuse-late-absence": (1, NOT_DROPPED),
     "ignore-back": (53, NOT_DROPPED),
-    "forward-in-flight-again": (13, AT_MOST_ONCE),
+    "forward-in-flight-again": (61, AT_MOST_ONCE),
     "never-ready": (1, ENDS),
     "outdated-keeps-log": (3, BOUNDED),
     "use-stale-object": (11, NOT_DROPPED),

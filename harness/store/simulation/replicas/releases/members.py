@@ -13,6 +13,7 @@ import trio
 
 from gong.clients.replicated import connect_replicated
 from gong.harness.simulation.programs import Life, Simulation
+from gong.harness.simulation.programs.draws import Stream
 from gong.harness.simulation.programs.hosts import CURRENT
 from gong.harness.simulation.programs.rates import MS, SECOND
 from gong.harness.simulation.programs.streams import SimulatedStream
@@ -198,11 +199,16 @@ class Members:
     async def _keep_calling(self, callee: Callee, me: int, life: Life) -> None:
         draw = self.simulation.stream("caller", me, life.number)
         while self.counts["calls"] < self.world.operations:
-            await trio.sleep(draw.exponential(self.world.think_mean) / SECOND)
-            now = self.simulation.agenda.now
-            is_near = any(abs(now - fault.at) < _NEAR for fault in self.world.faults)
+            await trio.sleep_until(self._time_of_next_call(draw) / SECOND)
+            await self.call(callee, me, is_read=draw.below(_READS_EVERY) == 0)
+
+    def _time_of_next_call(self, draw: Stream) -> int:
+        at = self.simulation.agenda.now
+        while True:
+            at += draw.exponential(self.world.think_mean)
+            is_near = any(abs(at - fault.at) < _NEAR for fault in self.world.faults)
             if is_near or draw.below(_QUIET) == 0:
-                await self.call(callee, me, is_read=draw.below(_READS_EVERY) == 0)
+                return at
 
     async def call(self, callee: Callee, me: int, *, is_read: bool) -> str:
         """Make one call and check its outcome. Return its error, or an empty string."""
