@@ -7,8 +7,8 @@ one, and searches both with the kept file. The unrepaired servers of the scorebo
 than in the failed run, so that an exact replay cannot answer. Of a pair of bugs, first only one is repaired,
 and then the other: the check must pass or name a different failure for one, and say "not fixed" for the other.
 
-All limits are CPU times, so a busy machine does not change the results. Shrinking is ended as by Ctrl-C.
-The check of a repair ends at its first answer, and that of an unrepaired server goes on until a run fails.
+All limits are CPU times, so a busy machine does not change the results. Shrinking is ended as by Ctrl-C,
+and the recurrence is then measured, as at the end of `--budget`. Each check ends at its first answer.
 
 Each search and each loop that has ended is kept in `--out`, so the same command continues an interrupted
 measurement. To repeat a loop with the same failed run, delete its JSON file.
@@ -65,6 +65,18 @@ class System(Original):
     def command(self, node):
         return ["sh", "-c", f'sleep {{DELAY}}; exec "$@"', "sh", *super().command(node)]
 """
+_MEASURING: Final = """\
+import sys
+from pathlib import Path
+
+from gong.harness.search.recurring import measure_recurrence, store_recurrence
+from gong.harness.workers.local import reusing_workers
+
+with reusing_workers():
+    run = Path(sys.argv[1])
+    store_recurrence(run, measure_recurrence(run, budget_s=86_400, jobs=1, show_progress=len))
+print("{}")
+"""
 
 
 class Loop(Struct, kw_only=True):
@@ -99,13 +111,19 @@ class Subject:
         self, bugs: Sequence[str], *arguments: str, delay_s: float = 0.001, cpu_s: float = inf
     ) -> dict[str, Any]:
         """Return the JSON of a command, with only these bugs. Raises RuntimeError."""
+        command = [str(_GONG), *arguments, "--jobs=1", "--json"]
+        if self.switch == "setting" and arguments[0] != "shrink":
+            command.append(f"--setting=BUG={','.join(bugs).partition('-')[2] or 'none'}")
+        return self.perform(bugs, command, delay_s=delay_s, cpu_s=cpu_s)
+
+    def perform(
+        self, bugs: Sequence[str], command: Sequence[str], *, delay_s: float = 0.001, cpu_s: float
+    ) -> dict[str, Any]:
+        """The same for any program."""
         names = ",".join(bugs)
         variables = blind.environment(names) if self.switch == "variable" else {**os.environ}
         variables["PATH"] = f"{_GONG.parent}{os.pathsep}{variables['PATH']}"
         (self.folder / "switches").write_text(f"{names or 'none'} {delay_s}")
-        command = [str(_GONG), *arguments, "--jobs=1", "--json"]
-        if self.switch == "setting" and arguments[0] != "shrink":
-            command.append(f"--setting=BUG={names.partition('-')[2] or 'none'}")
         with (self.folder / "log.txt").open("a") as log:
             print("$", *command, file=log, flush=True)
             with subprocess.Popen(  # noqa: S603
@@ -120,7 +138,7 @@ class Subject:
 
     def check(self, run: str, bugs: Sequence[str], cpu_s: float) -> tuple[str, float]:
         """Return the answer of the check of a fix, and its CPU time."""
-        limits = (f"--search={'24h' if bugs else 1}", f"--cpu={cpu_s}", "--own-environment")
+        limits = ("--search=1", f"--cpu={cpu_s}", "--own-environment")
         began_s = children_cpu_s()
         result = self.gong(bugs, "replay", run, *limits, delay_s=0.037)
         return str(result["search"]["fix"] or "undecided"), children_cpu_s() - began_s
@@ -168,7 +186,11 @@ def _loop(subject: Subject, options: argparse.Namespace) -> Loop:
     bugs, began_s = subject.bugs, children_cpu_s()
     shrink = ("shrink", found, "--budget=24h", "--failures=kept")
     shrunk = subject.gong(bugs, *shrink, cpu_s=options.shrink_cpu)
-    shrink_s, run = children_cpu_s() - began_s, shrunk["shrunk"] or found
+    run = shrunk["shrunk"] or found
+    if shrunk["shrunk"] and not shrunk["recurrence"]:
+        measuring = (sys.executable, "-c", _MEASURING, run)
+        subject.perform(bugs, measuring, cpu_s=options.shrink_cpu / 2)
+    shrink_s = children_cpu_s() - began_s
     repaired, repaired_s = subject.check(run, [], options.check_cpu)
     unrepaired, unrepaired_s = subject.check(run, bugs, options.check_cpu)
     halves = [[bug] for bug in bugs] if len(bugs) > 1 else []
@@ -250,7 +272,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--blind", action="store_true", help="take the bugs of the blind set")
     parser.add_argument("--seed", type=int, default=10_000)
     parser.add_argument("--cpu", type=float, default=240, help="CPU seconds for each search")
-    parser.add_argument("--shrink-cpu", type=float, default=40, help="CPU seconds for each shrink")
+    parser.add_argument("--shrink-cpu", type=float, default=60, help="CPU seconds for each shrink")
     parser.add_argument("--check-cpu", type=float, default=50, help="CPU seconds for each check")
     parser.add_argument("--out", type=Path, default=Path("runs/fix-loop"))
     options = parser.parse_args()

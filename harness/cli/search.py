@@ -28,11 +28,9 @@ from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.keeping import keep_failure
 from gong.harness.search.next_command import CommandLine
-from gong.harness.search.planning import changed_variables, other_variables, try_check, try_out
-from gong.harness.search.replacements import Replacements, calls_in
+from gong.harness.search.planning import check_of, try_check, try_out
 from gong.harness.search.retries import Retry
 from gong.harness.search.running import Search
-from gong.harness.search.scenario import scenario_of
 from gong.harness.search.stored import read_failures
 from gong.harness.search.tally import Tally
 from gong.harness.workers.local import reusing_workers, runs_being_checked
@@ -127,15 +125,10 @@ def perform_search(
     options = {name: value for name, value in given.items() if value is not None}
     out = options.pop("out", OPTIONS["out"].default)
     if replay is None:
-        options.setdefault("vary", True)
+        job = Job(options=partial_options({"vary": True} | options))
     else:
-        checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
-        if not params["own_environment"]:
-            checked.changed_variables = changed_variables(replay)
-            for note in other_variables(replay):  # otherwise the user learns it only at the end
-                echo(f"note: {note}", err=True)
+        checked, job = _to_check(replay, options, params)
     stored = read_failures(params["failures"]) if params["failures"] and not checked else {}
-    job = Job(options=partial_options(options))
     trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)
     with ExitStack() as stack:
         if params["scheduler"] is None:
@@ -205,22 +198,20 @@ def _real_time_limit_s(context: click.Context) -> float:
     return inf if is_default and has_other_end else float(context.params["search"])
 
 
-def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retry, dict[str, Any]]:
-    """Return the failure of a run, and the options that name its test and the first new seed."""
+def _to_check(run: Path, given: Mapping[str, Any], params: Mapping[str, Any]) -> tuple[Retry, Job]:
+    """Return the check of a run's failure, and say at once what the user should know about it."""
     for name in _OF_THE_PLAN:
         if name in given:
             flag = flags_of(name)[0]
             raise click.UsageError(f"a replay with --search keeps the steps, so it takes no {flag}")
-    seed = given.pop("seed", None)
-    scenario = scenario_of(run, given)
-    named = {name: scenario.options.pop(name) for name in ("system", "test")}
     if run.is_symlink():  # `latest` may soon name another run
         run = run.parent / run.readlink()
-    is_exact = is_local and not given and scenario.options["virtual_time"]
-    first = Job(replay=run, has_own_environment=True) if is_exact else None
-    replaced = Replacements(calls_in(RunDirectory(run).read_result()))
-    options = {name: value for name, value in (named | {"seed": seed}).items() if value is not None}
-    return Retry(run, scenario, first, replaced, named=named), options
+    checked, job = check_of(run, given, has_own_environment=params["own_environment"])
+    if params["scheduler"] is not None:
+        checked.first = None
+    for note in checked.announcements():
+        echo(f"note: {note}", err=True)
+    return checked, job
 
 
 async def _show_progress(tally: Tally) -> None:

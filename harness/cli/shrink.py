@@ -1,5 +1,6 @@
 """`gong shrink`: replay a failing run with fewer faults, clients and seconds."""
 
+import time
 from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
@@ -11,11 +12,15 @@ import msgspec
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option, out_option
 from gong.harness.cli.numbers import SECONDS
+from gong.harness.concurrency.futures import processors
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.faults.plan import Moment
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import visible
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.keeping import keep_failure
+from gong.harness.search.recurring import measure_recurrence, store_recurrence
 from gong.harness.search.stored import read_failures
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.shrinking import shrink
@@ -28,6 +33,8 @@ Example:
 Exit status: 1 the failure was reproduced, 2 it was not, 254 invalid arguments
 or a run that did not fail.
 """
+_MEASURING_SHARE = 0.2
+"""This part of the budget is reserved for measuring how often the result recurs."""
 _ENDINGS = {
     None: "no smaller candidate failed in the same way",
     "budget": "the budget ran out, so a smaller run may fail too",
@@ -91,16 +98,31 @@ def command(
     """
     if failures:
         read_failures(failures)  # a bad directory must not waste the whole budget
+    deadline = time.monotonic() + budget_s
+    is_virtual = RunDirectory(run).virtual_inputs.exists()
     result = shrink(
         run,
-        budget_s=budget_s,
+        budget_s=budget_s * (1 - _MEASURING_SHARE if is_virtual else 1),
         attempts=attempts,
         measure=measure,
         out=out,
         jobs=jobs,
         show_progress=partial(echo, err=True),
     )
-    path = result["shrunk"]
+    path, recurrence = result["shrunk"], Recurrence()
+    if path and not is_virtual:
+        failed = result["failures"]
+        recurrence = Recurrence(failed=failed, passed=result["measured"] - failed)
+    elif path and result["stopped_by"] != "interrupt":
+        recurrence = measure_recurrence(
+            Path(path),
+            budget_s=max(deadline - time.monotonic(), 0),
+            jobs=jobs or processors(),
+            show_progress=partial(echo, err=True),
+        )
+    if recurrence.runs:
+        store_recurrence(Path(path), recurrence)
+    result["recurrence"] = msgspec.to_builtins(recurrence) if recurrence.runs else None
     result["stored"] = str(keep_failure(Path(path), failures)) if failures and path else None
     echo(msgspec.json.encode(result) if as_json else summary(result))
     return ExitCode.NOT_VALID if result["reproduced"] else ExitCode.UNDECIDED
@@ -140,6 +162,7 @@ def summary(result: Mapping[str, Any]) -> str:
             f"  original     {size_of(result['original'])}",
             *([f"  removed      {_removed(result)}"] if is_exact else []),
             f"  fails        {rate if result['measured'] else 'at a rate that was not measured'}",
+            *_row("recurs", _recurrence(result) if is_exact else None),
             f"  search       {attempts}; {_ENDINGS[result['stopped_by']]}",
             *(_whole_run(result) if is_exact else []),
             *(f"  fault        {fault}" for fault in faults),
@@ -156,6 +179,16 @@ def summary(result: Mapping[str, Any]) -> str:
 
 def _row(label: str, text: str | None) -> list[str]:
     return [f"  {label:<12} {visible(text)}"] if text else []
+
+
+def _recurrence(result: Mapping[str, Any]) -> str | None:
+    if not result.get("recurrence"):
+        return None
+    found = Recurrence(**result["recurrence"])
+    return (
+        f"in {found.failed} of {count_of(found.runs, 'run')} with new schedules, so the check "
+        f"of a fix needs {found.runs_needed:,}"
+    )
 
 
 def _other_failures(result: Mapping[str, Any]) -> Iterator[str]:

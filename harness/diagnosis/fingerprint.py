@@ -28,6 +28,8 @@ class Signature(Struct, frozen=True, kw_only=True):
     """Whether a later operation has found the write that a stale read missed, so that it was not lost."""
     place: Place = ""
     """The role of the node that has served a stale read."""
+    message: str = ""
+    """What the server has said when it crashed, without the parts that vary."""
     needs: tuple[str, ...] | None = None
     """The families of faults without which `gong shrink` could not reproduce the failure."""
 
@@ -55,7 +57,7 @@ class Fingerprint(NamedTuple):
         signature = self.signature
         # A follower that serves stale reads also does so after a restart.
         place = signature.place.removeprefix("restarted ")
-        single = ({each} - {""} for each in (self.subject, self.fate, place))
+        single = ({each} - {""} for each in (self.subject, self.fate, place, signature.message))
         needs = {signature.needs} - {None}
         return [{*each} for each in (*single, signature.suspects, needs)]
 
@@ -74,6 +76,7 @@ class Fingerprint(NamedTuple):
             suspects=own.suspects or others.suspects,
             reappears=own.reappears or others.reappears,
             place=own.place or others.place,
+            message=own.message or others.message,
         )
         anomaly = other.anomaly if other.fate and not self.fate else self.anomaly
         return Fingerprint(anomaly, self.subject or other.subject, signature)
@@ -97,12 +100,15 @@ class Fingerprint(NamedTuple):
         signature = self.signature
         if signature.place:
             return f"at a {signature.place}"
+        if signature.message:
+            return signature.message
         return signature.shape or (f"after {signature.suspects[0]}" if signature.suspects else "")
 
     def __str__(self) -> str:
         text = ": ".join(filter(None, (self.anomaly, self.subject)))
         if cause := self.cause:
-            text += f" ({cause})" if self.subject or self.signature.shape else f" {cause}"
+            is_apart = self.subject or self.signature.shape or self.signature.message
+            text += f" ({cause})" if is_apart else f" {cause}"
         if (needs := self.signature.needs) is not None:
             text += f"; needs {' and '.join(needs) or 'no fault'}"
         return text

@@ -67,7 +67,8 @@ def place_of(read: Operation, leaders: Sequence[Leader], faults: Sequence[Fault]
     elected = [each for each in leaders[1:] if since < each.time <= end_of(read) + _RECENT]
     leads = node_number(earlier[-1].name) == node
     if not leads and any(_is_deposed_by(fault, node, leaders) for fault in own):
-        return "deposed leader"
+        # It may have been elected again.
+        return "" if node in {node_number(each.name) for each in elected} else "deposed leader"
     if elected:
         # Any other node may have passed the read on to the old or the new leader.
         return "new leader" if {node_number(each.name) for each in elected} == {node} else ""

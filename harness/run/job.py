@@ -68,6 +68,8 @@ class Job:
     """The stored run that supplies the other options and the plan."""
     has_own_environment: bool = False
     """Whether a repetition gets the variables of this process instead of those of its run."""
+    left_out_variables: tuple[str, ...] = ()
+    """The variables of this process that a worker hides from the run."""
     plan: Plan | None = None
     """The faults to inject, instead of a new or a stored plan."""
     changes: Changes | None = None

@@ -9,6 +9,7 @@ from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
@@ -461,7 +462,10 @@ class RunResult(Struct, frozen=True, kw_only=True):
     IDs that match no request."""
     signature: Signature = Signature()
     """What tells failures with one anomaly apart: the `shape`, the `suspects`, whether a missed write
-    `reappears`, the `place` of a stale read, and for a shrunk run the faults that it `needs`."""
+    `reappears`, the `place` of a stale read, the `message` of a crash, and for a shrunk run the faults
+    that it `needs`."""
+    recurrence: Recurrence | None = None
+    """For a shrunk run, how many runs with its steps `failed` again and `passed` before the fix."""
     summary: list[str] = []
     """What the model or the invariants found in addition to the verdict."""
     layout: Layout = Layout()

@@ -25,6 +25,8 @@ from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.network.namespaces import why_not as why_no_namespaces
 from gong.harness.diagnosis.cause import cause_of
+from gong.harness.diagnosis.crash_messages import message_of
+from gong.harness.diagnosis.fingerprint import Signature
 from gong.harness.diagnosis.logged_errors import frequent_errors
 from gong.harness.diagnosis.next_step import to_check, to_judge, to_shrink
 from gong.harness.diagnosis.sequence import request_story
@@ -252,6 +254,11 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
         model = model_used(run.test.own_workload, run.history)
         signature = signature_of_read(run.verdict.counterexample, run.timeline, model)
         result = replace(result, signature=signature)
+    elif result.anomaly in {FindingKind.CRASH, FindingKind.SERVER_EXITED, FindingKind.DEAD_THREAD}:
+        message = message_of(result.findings[0].text)
+        result = replace(
+            result, signature=Signature(message=message if message not in result.subject else "")
+        )
     elif result.counterexample and (workload := run.test.own_workload):
         nodes = run.topology.layout(run.options.nodes)
         roles = {name: nodes.role_of(node) for node, name in enumerate(nodes.names, start=1)}

@@ -16,6 +16,7 @@ from gong.harness.search.tally import Tally
 
 _FOLDER: Final = "failures"
 _LONGER: Final = 4
+_MARGIN: Final = 1.25
 _LIMIT_MIN_S: Final = 120
 
 
@@ -42,9 +43,11 @@ class CommandLine:
         if lacks_time or kinds == [FindingKind.INCOMPLETE_ROUNDS]:
             return self._longer(tally)
         if checked and not (tally.problem or result.findings_of("suspect")) and result.ok:
+            if checked.lacks_environment:
+                return None
             if checked.needs_more_runs:
-                return self._longer(tally)
-            return None if checked.changed_variables else self._new_search(checked)
+                return self._longer(tally, checked.shortfall)
+            return self._new_search(checked)
         return result.next
 
     def _after_fix(self, checked: Retry) -> str | None:
@@ -61,14 +64,15 @@ class CommandLine:
         words += (word for each in self.settings for word in ("--setting", each))
         return shlex.join([*words, *(["--failures", self.failures] if self.failures else [])])
 
-    def _longer(self, tally: Tally) -> str:
+    def _longer(self, tally: Tally, shortfall: float = 1) -> str:
+        factor = max(_LONGER, _MARGIN * shortfall)
         limits = {
             self._time_flag: (tally.limit_s, tally.seconds),
             "--cpu": (tally.cpu_limit_s, tally.meter.total_s()),
         }
         return self._with(
             {
-                flag: f"{ceil(max(_LONGER * max(limit_s, used_s), _LIMIT_MIN_S) / 60)}m"
+                flag: f"{ceil(max(_LONGER * limit_s, factor * used_s, _LIMIT_MIN_S) / 60)}m"
                 for flag, (limit_s, used_s) in limits.items()
                 if limit_s < inf
             }

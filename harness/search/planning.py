@@ -3,11 +3,12 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
 from gong.harness.adapters.catalogue import CLIENTS_PER_NODE, MAELSTROM
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
@@ -20,6 +21,7 @@ from gong.harness.planning.options import (
     RunOptions,
     as_stored,
     flags_of,
+    partial_options,
     without,
 )
 from gong.harness.run.factories.configuration import fault_names, settings_of
@@ -27,19 +29,21 @@ from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.result import FindingKind, Found
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
 from gong.harness.search.gaps import gap
 from gong.harness.search.machine import MachineLimits, limits_of
-from gong.harness.search.retries import Retry, first_names
+from gong.harness.search.replacements import Replacements, calls_in
+from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.obligation import Obligation
 from gong.harness.search.rounds.owed import obligations_of
 from gong.harness.search.rounds.schedule import Rounds
-from gong.harness.search.scenario import Attempt, Scenario
+from gong.harness.search.scenario import Attempt, Scenario, scenario_of
 from gong.harness.search.stored import Origin, StoredFailure, without_settings
-from gong.harness.virtual.shell import unlike_the_run
+from gong.harness.virtual.shell import unlike_the_run, unnamed_additions
 from gong.harness.virtual.supervisor import environment
 
 _OF_THE_STEPS: Final = ("seed", "time_limit_s", "faults")
@@ -193,25 +197,38 @@ def _values(option: object) -> set[object]:
     return set(option) if isinstance(option, tuple | list) else {option}
 
 
-def other_variables(run: Path) -> list[str]:
-    """Return the note for the check of a fix, if the shell differs from that of the run."""
-    if not (names := changed_variables(run)):
-        return []
-    listed = first_names(names)
-    return [
-        f"this shell differs from the run's in {listed}; if the bug needs those, this is no fix"
-    ]
+def check_of(
+    run: Path, given: Mapping[str, Any], *, has_own_environment: bool
+) -> tuple[Retry, Job]:
+    """Return the check of the fix of a run's failure, and what its runs have in common.
 
-
-def changed_variables(run: Path) -> list[str]:
-    """Return the variables in which this shell differs from a stored run.
-
-    One of them may have switched on the faulty code, so that its change would look like a fix.
+    `given` replaces options of the run, but its seed is that of the first new run. Raises InputError.
     """
-    shell = read_shell(run)
-    names = unlike_the_run(shell, environment()) if shell else []
-    # These give a replay the secrets that the run had in its settings, so they change nothing.
-    return [name for name in names if not name.startswith(VARIABLE_PREFIX)]
+    scenario = scenario_of(run, {name: each for name, each in given.items() if name != "seed"})
+    named = {name: scenario.options.pop(name) for name in ("system", "test")}
+    result = RunDirectory(run).read_result()
+    retry = Retry(
+        run,
+        scenario,
+        replaced=Replacements(calls_in(result)),
+        named=named,
+        recurrence=result.recurrence or Recurrence(),
+        has_own_environment=has_own_environment,
+    )
+    if shell := read_shell(run):
+        # These give a replay the secrets that the run had in its settings, so they change nothing.
+        own = {n: text for n, text in environment().items() if not n.startswith(VARIABLE_PREFIX)}
+        names = [n for n in unlike_the_run(shell, own) if not n.startswith(VARIABLE_PREFIX)]
+        # A run in real time does not know its sources, which may name a new variable.
+        if shell.files and not has_own_environment:
+            retry.left_out_variables = [n for n in unnamed_additions(shell, own) if n in names]
+        retry.changed_variables = [n for n in names if n not in retry.left_out_variables]
+    if scenario.options["virtual_time"] and given.keys() <= {"seed"}:
+        hidden = tuple(retry.left_out_variables)
+        retry.first = Job(replay=run, has_own_environment=True, left_out_variables=hidden)
+    chosen = named | {"seed": given.get("seed")}
+    options = partial_options({name: each for name, each in chosen.items() if each is not None})
+    return retry, Job(options=options, left_out_variables=tuple(retry.left_out_variables))
 
 
 def origin_of(run: PreparedRun, chosen: PartialOptions) -> Origin:

@@ -104,14 +104,17 @@ class Replacements:
         if not self._always or at.point in self._ever:
             return []
         seen_min = min(_REGULAR, self.before.get(at.point, {}).get("seen", inf) / 2)
-        new = {
-            point: call
+        writes = {
+            point: call["may_write"]
             for point, call in self._always.items()
-            if point not in self.before
-            and call["seen"] >= seen_min
+            if call["seen"] >= seen_min
             and _may_replace(point, at.point, may_write=call["may_write"])
         }
-        return sorted(new, key=lambda point: not new[point]["may_write"])
+        if new := [point for point in writes if point not in self.before]:
+            return sorted(new, key=lambda point: not writes[point])
+        # The fix of a check before a write often drops the read, and leaves the check to the write.
+        was_read = at.point in self.before and not self.before[at.point]["may_write"]
+        return [point for point in writes if writes[point] and was_read]
 
 
 def _may_replace(new: str, old: str, *, may_write: bool) -> bool:

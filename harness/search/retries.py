@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from gong.harness.diagnosis.recurrence import RUNS_MIN, Recurrence
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
 from gong.harness.run.result import FindingKind, Found, RunResult
@@ -13,12 +14,8 @@ from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.search.replacements import Replacements
 from gong.harness.search.scenario import Attempt, Scenario, job_with_same_kinds, reached_by
 
-REACHED_MIN: Final = 4
-"""A fix is verified when this many runs have passed and reached each step. One of them has the old
-seed and may have the old schedule, so at least three schedules are new."""
-_WITHOUT_STEPS_MIN: Final = 12
-"""No step leads a run to a failure that needs no fault. If a quarter of the runs meet it by chance,
-four would miss it in every third check, and twelve do so in one of thirty."""
+_OVERTIME_RUNS_MAX: Final = 40
+"""A check that needs more runs than this ends with its time, and says how long it would take."""
 _RUNS_PER_REACH: Final = 3
 """A check whose time is up goes on for this many runs for each one that has to reach the steps."""
 _STORED_RUNS_MIN: Final = 6
@@ -50,6 +47,11 @@ class Retry:
     """Whether it belongs to this test. Otherwise gong only guesses that the test was renamed."""
     changed_variables: Sequence[str] = ()
     """Those that differ from the failed run's. One of them may have switched on the faulty code."""
+    left_out_variables: Sequence[str] = ()
+    """Those that only this shell has, and that the runs therefore do not get."""
+    has_own_environment: bool = False
+    """Whether the user accepts the changed variables."""
+    recurrence: Recurrence = field(default_factory=Recurrence)
     named: Mapping[str, str | None] = field(default_factory=dict)
     """In the check of a fix, the options "test" and "system" of the run."""
     started: int = 0
@@ -76,7 +78,7 @@ class Retry:
         if self.first and not number:  # it takes the place of the attempt with the old seed
             return self.first
         # A search with stored failures has new runs of its own.
-        is_wide = self.named and number > REACHED_MIN and number % 4 == 1
+        is_wide = self.named and number > RUNS_MIN and number % 3 == 2
         if is_wide and (job := job_with_same_kinds(self.scenario, usual)):
             return job
         skipped = self._obstacles - self._seen if number // 2 % 2 else ()
@@ -127,7 +129,12 @@ class Retry:
     @property
     def is_verified(self) -> bool:
         """Whether enough runs have passed to count as evidence of a fix."""
-        return self._has_enough_runs and not self.changed_variables
+        return self._has_enough_runs and not self.lacks_environment
+
+    @property
+    def lacks_environment(self) -> bool:
+        """Whether a changed variable rules out the answer that the failure is fixed."""
+        return bool(self.changed_variables) and not self.has_own_environment
 
     @property
     def _has_enough_runs(self) -> bool:
@@ -135,7 +142,12 @@ class Retry:
 
     @property
     def _reached_min(self) -> int:
-        return REACHED_MIN if self.scenario.steps else _WITHOUT_STEPS_MIN
+        return self.recurrence.runs_needed if self.scenario.anomaly else RUNS_MIN
+
+    @property
+    def shortfall(self) -> float:
+        """How many times as long the check would have to be."""
+        return self._reached_min / max(self.times_reached, 1)
 
     def _untried_successors(self) -> list[str]:
         successors = self.replaced.successors(self.scenario).values()
@@ -146,7 +158,7 @@ class Retry:
         """Whether a failure ends the check. After a different one, a few runs may still show the old."""
         if self.outcomes["failed"] and not self.scenario.anomaly:
             return True
-        is_enough = self.outcomes["failed"] > 0 and self.outcomes.total() >= REACHED_MIN
+        is_enough = self.outcomes["failed"] > 0 and self.outcomes.total() >= RUNS_MIN
         return self.has_recurred or is_enough
 
     @property
@@ -157,8 +169,13 @@ class Retry:
             return self.has_answer
         if self._has_enough_runs and outcomes["passed"] >= outcomes["undecided"]:
             return True
+        if self.lacks_environment:
+            return runs > 0
+        if self._reached_min > _OVERTIME_RUNS_MAX:
+            return runs >= RUNS_MIN
         if successors := self.replaced.successors(self.scenario):
-            needed = max(REACHED_MIN, *map(len, successors.values()))
+            least = self._reached_min if self.times_reached else RUNS_MIN
+            needed = max(least, *map(len, successors.values()))
             return runs >= self._started_before_aiming + _RUNS_PER_REACH * needed
         # By the third run, one has had extra time to reach the steps.
         return runs >= _RUNS_PER_REACH * (self._reached_min if self.times_reached else 1)
@@ -183,13 +200,9 @@ class Retry:
     def why_untested(self) -> str:
         """Say why the runs are too little evidence."""
         runs = count_of(self.outcomes.total(), "run")
-        if self._has_enough_runs:
-            return (
-                f"this shell differs from that of the run that failed in "
-                f"{', '.join(self.changed_variables)}. Restore those variables, or pass "
-                "--own-environment if the bug does not depend on them, or if they are the fix"
-            )
-        if self._skipped and self._passes.total() < self._reached_min:
+        if self.lacks_environment and self.times_reached:
+            return self._other_shell
+        if self._skipped and self._passes.total() < self._skipped.total():
             [(check, skips)] = self._skipped.most_common(1)
             return (
                 f"the failure was found by {check}, which did not run again in {skips:,} of "
@@ -199,8 +212,8 @@ class Retry:
             return f"no run that passed reached {untried[0]}, which is new, in {runs}"
         if self.times_reached:
             return (
-                f"the steps were reached only {times(self.times_reached)} in {runs}, and a check "
-                f"of a fix needs {self._reached_min}"
+                f"the steps were reached only {times(self.times_reached)} in {runs}, and this "
+                f"check needs {self._reached_min:,}, because {self._rarity}"
             )
         if not (missed := [goal for goal in self.scenario.goals if goal not in self._seen]):
             return f"the steps were not all reached with a verdict in {runs}"
@@ -215,6 +228,46 @@ class Retry:
         later = [goal for goal in missed[1:] if goal not in {*own, *self.scenario.effects}]
         more = f", nor {count_of(len(later), 'later step')}" if later else ""
         return f"the code no longer reaches the steps: {runs} did not reach {missed[0]}{more}"
+
+    @property
+    def _other_shell(self) -> str:
+        return (
+            f"this shell differs from that of the run that failed in "
+            f"{first_names(self.changed_variables)}. Restore those variables, or pass "
+            "--own-environment if the bug does not depend on them, or if they are the fix"
+        )
+
+    @property
+    def _rarity(self) -> str:
+        if not (runs := self.recurrence.runs):
+            return "`gong shrink` has not measured how often the failure recurs"
+        return f"{self.recurrence.failed} of {count_of(runs, 'such run')} had failed before the fix"
+
+    def announcements(self) -> list[str]:
+        """Say before the first run what may make the check useless, or longer than its time."""
+        if self.lacks_environment:
+            return [f'this check cannot answer "Fixed": {self._other_shell}']
+        notes = self.notes_on_variables(has_failed=True)
+        if self._reached_min > RUNS_MIN:
+            notes.append(f"this check needs {self._reached_min:,} runs, because {self._rarity}")
+        return notes
+
+    def notes_on_variables(self, *, has_failed: bool) -> list[str]:
+        """Name the variables that may explain the answer."""
+        if has_failed:
+            names = first_names(self.left_out_variables)
+            note = (
+                f"the check leaves out {names}, which the failed run did not have; if that is the "
+                "fix, pass --own-environment"
+            )
+        else:
+            names = first_names(self.changed_variables if self.has_own_environment else ())
+            note = f"this shell differs from the run's in {names}; if the bug needs those, this is no fix"
+        return [note] if names else []
+
+    def measured(self) -> list[str]:
+        """Say how often such runs had failed, if that is known."""
+        return [f"{self._rarity}."] if self.recurrence.runs else []
 
     def evidence(self) -> str:
         """Say what the runs have shown, if none has failed."""

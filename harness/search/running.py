@@ -27,7 +27,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.search.gaps import declaration_for, gap, hint, with_gaps
 from gong.harness.search.next_command import CommandLine
-from gong.harness.search.planning import Trial, other_variables
+from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.obligation import Measure
@@ -346,8 +346,8 @@ class Search:
         for retry in (*self.trial.retries, *filter(None, [self.checked])):
             found = [each for each in found if not retry.is_about_replaced_call(each)]
         notes = [*self.trial.notes]
-        if self.checked and result.outcome != "failed":
-            notes += other_variables(self.checked.source)
+        if self.checked:
+            notes += self.checked.notes_on_variables(has_failed=result.outcome == "failed")
         details = self.checked.replacements() if self.checked else []
         if self._why_real_time:
             notes.append(f"the search changed to real time, because {self._why_real_time}")
@@ -409,7 +409,7 @@ class Search:
         if checked is None or self.tally.problem or not result.ok:
             return result
         if checked.is_verified:
-            lines = [checked.evidence(), *checked.replacements()]
+            lines = [checked.evidence(), *checked.replacements(), *checked.measured()]
             if not checked.scenario.anomaly:
                 lines.append(f"{checked.source} did not fail either, so this shows no fix.")
             is_passed = result.outcome == "passed"

@@ -218,15 +218,19 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     result, steps = directory.read_result(), directory.read_plan() or ()
     if result.faults and not steps and directory.read_plan() is None:
         raise InputError(f"{run} has no plan.json; expected a run that has stored its steps")
+    if (changes := read_changes(run)).overtime_s:  # its last steps may be after the limit
+        options["time_limit_s"] = max(options["time_limit_s"], result.seconds)
     seen_s, covered = None, list[tuple[float, Coverage]]()
     if result.anomaly and not (result.faults or result.fault_times):
         steps = ()  # the load has ended before the first of them, as shrinking may arrange
     elif result.fault_times and not directory.has_edited_plan():
         history = load(directory.history)
-        began = first_response(history.operations, read_changes(run))
+        began = first_response(history.operations, changes)
         seen_s = _seen_s(history, result, began)
         covered = [each for each in _covered(history, began) if each[0] <= (seen_s or inf)]
         steps = _begun(steps, result, seen_s, {each.fault for _, each in covered})
+        if seen_s is None and changes.shrunk_from and not changes.overtime_s:
+            seen_s = changes.load_s  # this much load has sufficed
     on_leader = [(time_s, each) for time_s, each in covered if each.hit_leader]
     points = [s.at.point for entry in steps for s in entry.steps or () if s.at and s.at.point]
     reached = reached_by(result)

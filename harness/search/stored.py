@@ -158,6 +158,7 @@ def _without_private_text(scenario: Scenario, private: re.Pattern[str]) -> Scena
         parts = private.sub("#", at.point).split("#")
         return replace(at, point="", pattern=".*".join(map(re.escape, parts)))
 
+    signature = scenario.signature
     entries = [
         replace(entry, steps=tuple(replace(s, at=s.at and cleaned(s.at)) for s in entry.steps))
         if entry.steps
@@ -168,6 +169,9 @@ def _without_private_text(scenario: Scenario, private: re.Pattern[str]) -> Scena
         scenario,
         steps=tuple(entries),
         subject="" if private.search(scenario.subject) else scenario.subject,
+        signature=replace(
+            signature, message="" if private.search(signature.message) else signature.message
+        ),
         unreached=tuple(each for each in scenario.unreached if not private.search(each)),
         neighbours=tuple(each for each in scenario.neighbours if not private.search(each)),
         checks=tuple(each for each in scenario.checks if not private.search(each)),

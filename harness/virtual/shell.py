@@ -96,16 +96,23 @@ def restored(shell: Shell, own: Mapping[str, str]) -> Restored:
             taken = {*variables, *shell.lengths, *own}
             variables[next((n for n in free if n not in taken), f"{name}_")] = "x" * length
     added = [name for name in own if name not in shell.lengths]
-    words = _words_in(shell.files) if added else set()
-    variables |= {n: own[n] for n in added if n in words or _OF_A_RUNTIME.fullmatch(n)}
+    left_out = unnamed_additions(shell, own)
+    variables |= {n: own[n] for n in added if n not in left_out}
     parts = {
-        "left out": [n for n in added if n not in variables],
+        "left out": left_out,
         "taken from the run": [n for n in own if variables.get(n, own[n]) != own[n]],
         "not set in this shell": missing,
     }
     changes = {how: names for how, names in parts.items() if names}
     fillers = variables.keys() - {*own, *shell.lengths}
     return Restored(variables, changes, frozenset(fillers))
+
+
+def unnamed_additions(shell: Shell, own: Mapping[str, str]) -> list[str]:
+    """Return the variables that the run lacked, and that neither its sources name nor a runtime reads."""
+    added = [name for name in own if name not in shell.lengths]
+    words = _words_in(shell.files) if added else set()
+    return [name for name in added if name not in words and not _OF_A_RUNTIME.fullmatch(name)]
 
 
 def unlike_the_run(shell: Shell, own: Mapping[str, str]) -> list[str]:

@@ -89,6 +89,8 @@ def _perform(job: Job, jobs: int, channel: int) -> ExitCode:
         with suppress(BrokenPipeError):  # the command has been killed
             os.write(channel, CHECKING)
 
+    for name in job.left_out_variables:
+        os.environ.pop(name, None)
     if job.replay is not None:
         job = _enter_project(job, job.replay)
     with sharing_memory(jobs):

@@ -75,6 +75,8 @@ def test_the_place_of_a_stale_read_is_the_role_of_its_node(tmp_path, node, at_s,
     fault = Fault(name="any", nodes=("n1",), value={}, is_crash=is_crash, **times)
     leaders = [Leader(name="n1", time=0), Leader(name="n2", time=11 * S)]
     assert place_of(read, leaders, [fault]) == place
+    if place == "deposed leader":  # gong may see late that it leads again
+        assert place_of(read, [*leaders, Leader(name="n1", time=13 * S)], [fault]) == ""
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ import trio
 from trio.testing import MockClock
 
 import gong as package
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.job import Job
@@ -20,8 +21,12 @@ from gong.harness.run.stored.changes import CHANGES, Changes, Sent
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.keeping import keep_failure
 from gong.harness.search.next_command import CommandLine
+from gong.harness.search.planning import check_of
+from gong.harness.search.recurring import measure_recurrence
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario, _hurried, _overtime_s, scenario_of
+from gong.harness.virtual.shell import shell_of
+from gong.harness.virtual.supervisor import environment
 from tests.support.command_line import caller
 from tests.support.pages import blocks, read
 from tests.support.programs import small_store
@@ -35,9 +40,12 @@ AT = Moment("log", point="flushed table #")
 PASSED = {"outcome": "passed"}
 
 
-def failed(subject="a"):
+RELIABLE = Recurrence(failed=3)
+
+
+def failed(subject="a", recurrence=RELIABLE):
     found = {"level": "failure", "kind": "broken assertion", "subject": subject}
-    return {"outcome": "failed", "reason": subject, "findings": [found]}
+    return {"outcome": "failed", "reason": subject, "findings": [found], "recurrence": recurrence}
 
 
 class Runs:
@@ -311,7 +319,8 @@ def covered(*, is_failover):
 def test_a_step_counts_only_with_the_change_of_leader_that_it_caused(is_failover):
     steps = (PlannedFault(kind="kill-at-event", start_s=1, length_s=1, target=2, seed=5),)
     effects = {"failovers": ("kill-at-event",), "on_leader": (5,)}
-    retry = Retry(Path(), Scenario(anomaly="stale read", options={}, steps=steps, **effects))
+    scenario = Scenario(anomaly="stale read", options={}, steps=steps, **effects)
+    retry = Retry(Path(), scenario, recurrence=RELIABLE)
     targets = set()
     for _ in range(4):
         targets.add(retry.next_job(Job(options={"seed": 1})).plan[0].target)
@@ -382,7 +391,7 @@ def test_the_check_of_a_failed_restart_does_not_wait_for_the_time_limit(tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("vary", "storms"), [(True, [5, 9]), (False, [])])
+@pytest.mark.parametrize(("vary", "storms"), [(True, [5, 8]), (False, [])])
 def test_the_check_of_a_failover_also_has_storms_of_its_kinds(tmp_path, vary, storms):
     kinds = ("kill-leader", "partition-leader")
     given = {"system": "gong", "vary": vary, "faults": kinds, "seed": 1, "out": tmp_path}
@@ -425,7 +434,61 @@ def test_the_few_requests_of_a_shrunk_run_leave_no_check_undecided(
     assert not retry.is_misled(Job(), result)
 
 
-def test_a_failure_without_faults_gets_more_runs_to_recur(search, runs, capsys):
-    search([failed() | {"faults": {}}], *SEARCH)
-    runs.results = [*[PASSED] * 11, failed()]
-    assert caller(capsys)(*CHECK, "--search=0.1", "--jobs=1").code == 1
+@pytest.mark.slow
+@pytest.mark.parametrize("code", [0, 1])
+@pytest.mark.parametrize("recurrence", [None, Recurrence(failed=3, passed=9)])
+def test_a_failure_that_may_be_rare_gets_more_runs(search, runs, capsys, recurrence, code):
+    passes, last = 12 if recurrence else 18, failed() if code else PASSED
+    search([failed(recurrence=recurrence)], *SEARCH)
+    runs.results = [*[PASSED] * passes, last]
+    done = caller(capsys)(*CHECK, "--search=0.1", "--jobs=1")
+    assert (done.code, runs.results) == (code, [])
+    assert f"this check needs {passes + 1} runs" in done.err
+
+
+def test_a_failure_that_never_recurred_is_not_fixed_by_a_few_runs(search):
+    search([failed(recurrence=Recurrence(passed=20))], *SEARCH)
+    done = search([PASSED] * 5, *CHECK)
+    assert done.code == 2
+    assert "needs 399, because 0 of 20 such runs had failed before the fix" in done.out
+    assert done.out.endswith("--search 10m\n")
+
+
+@pytest.mark.parametrize(
+    ("results", "expected"),
+    [
+        ([failed()] * 3, Recurrence(failed=3)),
+        ([PASSED, MISSED, failed("b"), *[failed()] * 3], Recurrence(failed=3, passed=1)),
+        ([failed("b")] * 6, Recurrence()),
+    ],
+)
+def test_only_the_same_failure_counts_as_a_recurrence(search, runs, monkeypatch, results, expected):
+    search([failed()], *SEARCH)
+    monkeypatch.setattr("gong.harness.search.recurring.run_in_child", runs)
+    runs.results, before = [*results], {*Path("runs").iterdir()}
+    found = measure_recurrence(Path("runs/latest"), budget_s=60, jobs=1, show_progress=len)
+    assert (found, runs.results, {*Path("runs").iterdir()}) == (expected, [], before)
+
+
+def store_shell(variables):
+    shell = shell_of(variables, [small_store.__file__])
+    Path("runs/latest/shell.json").write_bytes(msgspec.json.encode(shell))
+
+
+def test_a_check_leaves_out_a_new_variable(search, monkeypatch):
+    search([failed()], *SEARCH)
+    store_shell(environment())
+    monkeypatch.setenv("GOFLAGS", "-mod=mod")
+    _, job = check_of(Path("runs/latest"), {}, has_own_environment=False)
+    _, own = check_of(Path("runs/latest"), {}, has_own_environment=True)
+    assert (job.left_out_variables, own.left_out_variables) == (("GOFLAGS",), ())
+    assert search([PASSED] * 4, *CHECK).code == 0
+
+
+def test_a_check_says_at_once_that_it_lacks_a_variable(search, runs, capsys):
+    search([failed()], *SEARCH)
+    store_shell(environment() | {"STORE_IS_FAST": "1"})
+    runs.results = [PASSED]
+    done = caller(capsys)(*CHECK, "--search=0.1", "--jobs=1")
+    assert (done.code, "that failed in STORE_IS_FAST." in done.out) == (2, True)
+    assert 'this check cannot answer "Fixed"' in done.err

@@ -4,7 +4,9 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.run.job import Job
 from gong.harness.run.result import Found, RunResult
@@ -33,10 +35,11 @@ def result(calls, point=""):
     )
 
 
-def checked(*calls_of_runs):
+def checked(*calls_of_runs, before=None, entry=ENTRY):
     """Return the check when it has ended, and the words of the calls at which it aimed."""
-    before = Replacements(calls_in(result({"INSERT a": 50, "DELETE a": 50})))
-    retry = Retry(Path(), Scenario(anomaly="lost", options={}, steps=(ENTRY,)), replaced=before)
+    replaced = Replacements(calls_in(result(before or {"INSERT a": 50, "DELETE a": 50})))
+    scenario = Scenario(anomaly="lost", options={}, steps=(entry,))
+    retry = Retry(Path(), scenario, replaced=replaced, recurrence=Recurrence(failed=3))
     aims = []
     while not retry.had_its_chance:
         steps = retry.next_job(Job(options={"seed": 1})).plan
@@ -64,6 +67,13 @@ def test_a_call_that_is_gone_without_a_regular_successor_shows_no_fix(calls):
     retry, _ = checked(*calls)
     assert not retry.is_verified
     assert "no longer reaches" in retry.why_untested()
+
+
+def test_the_write_gets_the_fault_if_a_fix_has_dropped_the_read_before_it():
+    at = replace(STEP.at, point=STEP.at.point.replace("INSERT", "SELECT"))
+    entry = replace(ENTRY, steps=(replace(STEP, at=at),))
+    retry, aims = checked({"INSERT a": 50}, before={"SELECT a": 50, "INSERT a": 50}, entry=entry)
+    assert (aims, retry.is_verified) == (["SELECT a", *["INSERT a"] * 4], True)
 
 
 def test_a_call_that_was_replaced_is_not_missed():
