@@ -208,26 +208,6 @@ def functions(package: str, *names: str) -> str:
     return _table(["Function", "Effect"], rows)
 
 
-def summaries(module: str, *names: str) -> str:
-    """List these classes and functions of a module, and the parameters that a function requires."""
-    rows = []
-    for name in names:
-        value, usage = getattr(resolve_name(module), name), name
-        if inspect.isfunction(value):
-            every = inspect.signature(value).parameters.values()
-            required = [
-                f"{each.name}=" if each.kind is each.KEYWORD_ONLY else each.name
-                for each in every
-                if each.default is each.empty
-                and each.kind not in (each.VAR_POSITIONAL, each.VAR_KEYWORD)
-            ]
-            if len(required) < len(every):
-                required.append("…")
-            usage += f"({', '.join(required)})"
-        rows.append([f"`{module}.{usage}`", _summary(value.__doc__)])
-    return _table(["Name", "Purpose"], rows)
-
-
 def container_differences() -> str:
     """List the main differences between gong's containers and Docker's."""
     rows = ([each.subject, each.docker, each.gong] for each in DIFFERENCES if not each.is_minor)
@@ -240,7 +220,6 @@ TABLES: Final[dict[str, Callable[..., str]]] = {
     "arguments": arguments,
     "thresholds": thresholds,
     "functions": functions,
-    "summaries": summaries,
     "faults": faults,
     "container-differences": container_differences,
     "workloads": built_in_workloads,

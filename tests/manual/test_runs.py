@@ -63,10 +63,9 @@ def test_a_paused_redis_master_loses_writes(page):
 
 @follows(
     "faults/disk-faults.md",
-    Step("appendfsync=always", add=LIGHT),
     Step("--system redis", seconds=None, prints="lost what was not synced: bytes"),
 )
-def test_redis_survives_a_power_cut_only_if_it_always_syncs(page):
+def test_a_power_cut_loses_what_redis_has_not_synced(page):
     need_disks()
     page.follow()
 
