@@ -225,6 +225,10 @@ def _unavailable(measured: Figures) -> Figure:
     worst = max(sets, key=lambda kind: round(sets[kind].total_s, 1))
     outages = sets[worst]
     notes = [f"longest {outages.longest_s:.1f} s"] if outages.windows else []
+    of_kinds = (each.longest_possible_s for each in measured.by_kind.values())
+    possible_s = max([measured.service.longest_possible_s, *of_kinds])
+    if round(possible_s, 1) > round(max(each.longest_s for each in sets.values()), 1):
+        notes.append(f"possibly {possible_s:.1f} s")
     if worst:
         notes += (f"{kind} {each.total_s:.1f} s" for kind, each in kinds.items() if kind != worst)
         notes.append(f"all operations {measured.outages.total_s:.1f} s")

@@ -505,6 +505,8 @@ def _measurements(result: RunResult) -> Iterator[tuple[str, str]]:
         fewest = min(kill.in_flight for kill in result.kills)
         yield "each kill", f"hit {fewest} or more operations in flight"
     longest = f"longest outage {result.longest_unavailable_s:.1f} s"
+    if round(result.longest_possible_s, 1) > round(result.longest_unavailable_s, 1):
+        longest += f", possibly {result.longest_possible_s:.1f} s"
     outages = f"{result.unavailable_s:.1f} s in total, {longest}"
     if result.faults and result.served_share:
         outages += f"; served for {result.served_share:.0%} of the load"

@@ -415,6 +415,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     unavailable_s: float = 0.0
     longest_unavailable_s: float = 0.0
     """The share of the load in which the system served, and its total and its longest outage."""
+    longest_possible_s: float = 0.0
+    """The longest outage including the periods that a dead follower would explain too."""
     system_figures: dict[str, str] = {}
     """The further lines that the system adds to the summary, by their labels."""
     coverage: list[Coverage] = []

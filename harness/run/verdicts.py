@@ -393,6 +393,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         served_share=round(figures.served_share, 3),
         unavailable_s=round(outages.total_s, 3),
         longest_unavailable_s=round(outages.longest_s, 3),
+        longest_possible_s=round(figures.service.longest_possible_s, 3),
         coverage=run.timeline.coverage,
         faults_in_place=_faults_in_place(run.history),
     )

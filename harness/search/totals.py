@@ -12,7 +12,12 @@ _COUNTS: Final = (
 _LENGTHS: Final = ("seconds", "healing_s", "checking_s", "unavailable_s")
 _AVERAGES: Final = {"throughput": 1, "served_share": 3}
 """The figures that are averaged over the time of the load, with their decimal places."""
-_LARGEST: Final = ("longest_unavailable_s", "slowest_election_s", "cluster_size")
+_LARGEST: Final = (
+    "longest_unavailable_s",
+    "longest_possible_s",
+    "slowest_election_s",
+    "cluster_size",
+)
 
 
 class Totals:

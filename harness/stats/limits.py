@@ -125,6 +125,8 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
                 yield "failed", f"{text}; --max-recovery allows {limit_s:g} s"
             elif not after.has_ended:
                 yield "undecided", f"{text}, and then the history ended or another fault began"
+        for text in _possibly_late(history, number, limit_s):
+            yield "undecided", f"{text} {since}, but too few went to nodes that were up"
         if late := _late_recovery(history.refused_writes, number, limit_s):
             seconds = seconds_text(late.most_s)
             yield "undecided", f"no write succeeded for {seconds} s {since}, and {_IF_REFUSED}"
@@ -141,6 +143,16 @@ def _aftermaths(history: Measured, fault: int, limit_s: float) -> Iterator[tuple
         for kind, each in kinds.items():
             if late := _late_recovery(each, fault, limit_s):
                 yield f"{kind} of shard {shard}", late
+
+
+def _possibly_late(history: Measured, fault: int, limit_s: float) -> Iterator[str]:
+    """Describe each recovery that exceeds the limit only if a possible outage was one."""
+    for shard, kinds in ((None, history.by_kind), *history.by_shard.items()):
+        for kind, each in kinds.items():
+            known, possible = each.after_ends[fault], each.possible_after_ends[fault]
+            if possible and (known.seconds if known else 0) <= limit_s < possible.seconds:
+                requests = f"{kind} of shard {shard}" if shard else kind
+                yield f"no {requests} were served for {seconds_text(possible.seconds)} s"
 
 
 def _possible_fault(history: Measured, end_s: float, limit_s: float) -> str | None:

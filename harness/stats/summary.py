@@ -10,7 +10,7 @@ from msgspec import Struct
 from gong.checker.input.coverage import never_succeeded
 from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
-from gong.harness.timeline.availability import KINDS, Availability, Overlong
+from gong.harness.timeline.availability import KINDS, Availability, Overlong, Service
 from gong.harness.timeline.client_errors import error_groups
 from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.figures import Figures, Performance
@@ -22,7 +22,7 @@ from gong.harness.timeline.suspects import describe
 from gong.harness.timeline.units import doubt_about_unit
 from gong.harness.timeline.warnings import doubts_about, listed, routine_notes
 from gong.history import History, Outcome
-from gong.history.analysis import NS_PER_MS, NS_PER_S, Unavailability, nearest_rank
+from gong.history.analysis import NS_PER_MS, NS_PER_S, nearest_rank
 from gong.history.errors import TruncatedFile
 
 ANY: Final = "any"
@@ -91,6 +91,7 @@ class Outages(Struct, kw_only=True):
 
     unavailable_s: dict[str, float | None]
     longest_unavailable_s: dict[str, float | None]
+    longest_possible_s: dict[str, float | None]
     outages: dict[str, list[tuple[float, float]]]
 
 
@@ -187,10 +188,12 @@ class Summary(Struct, kw_only=True):
     longest_unavailable_s: dict[str, float | None]
     """The total and the longest outage of `reads`, of `writes`, and of `any` operation. A kind that
     the load does not have is None."""
+    longest_possible_s: dict[str, float | None]
+    """The longest outage including the periods that a dead follower would explain too."""
     outages: dict[str, list[tuple[float, float]]]
     """The start and the end of each of these outages."""
     shards: dict[str, Outages]
-    """The last three fields for each shard."""
+    """The last four fields for each shard."""
     faults: list[FaultSummary]
     """The faults, in the order of time."""
     failovers: list[Failover]
@@ -311,7 +314,7 @@ def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: b
     history, tally = figures.timeline.history, figures.counts
     has_times = history.has_times
     load = Operations(**_operations(figures.overall, has_times=has_times))
-    outages = _outages(figures.by_kind, overall=figures.outages if has_times else None)
+    outages = _outages(figures.by_kind, overall=figures.service if has_times else None)
     return Summary(
         name=name,
         outcome=outcome,
@@ -335,6 +338,7 @@ def summarize(figures: Figures, *, name: str, outcome: str | None, is_virtual: b
         ],
         unavailable_s=outages.unavailable_s,
         longest_unavailable_s=outages.longest_unavailable_s,
+        longest_possible_s=outages.longest_possible_s,
         outages=outages.outages,
         shards={shard: _outages(kinds) for shard, kinds in figures.by_shard.items()},
         faults=fault_summaries(figures),
@@ -405,16 +409,20 @@ def _operations(performance: Performance, *, has_times: bool) -> dict[str, Any]:
     }
 
 
-def _outages(kinds: Mapping[str, Availability], overall: Unavailability | None = None) -> Outages:
-    found = {kind: kinds[kind].outages if kind in kinds else None for kind in KINDS}
+def _outages(kinds: Mapping[str, Availability], overall: Service | None = None) -> Outages:
+    sets: dict[str, Availability | Service | None] = {kind: kinds.get(kind) for kind in KINDS}
     if overall is not None:
-        found[ANY] = overall
+        sets[ANY] = overall
+    found = {kind: each and each.outages for kind, each in sets.items()}
     return Outages(
         unavailable_s={
             kind: round(each.total_s, 3) if each else None for kind, each in found.items()
         },
         longest_unavailable_s={
             kind: round(each.longest_s, 3) if each else None for kind, each in found.items()
+        },
+        longest_possible_s={
+            kind: round(each.longest_possible_s, 3) if each else None for kind, each in sets.items()
         },
         outages={
             kind: [(round(w.begin_s, 3), round(w.end_s, 3)) for w in each.windows] if each else []
@@ -430,8 +438,8 @@ def _possible_outages(figures: Figures) -> Iterator[str]:
             period = max(each.possible.windows, key=lambda window: window.seconds)
             yield (
                 f"from {period.begin_s:.1f} s, no {kind} were served for {period.seconds:.2f} s, "
-                "but they all went to nodes that had just failed; gong counts no outage, because "
-                "the other nodes may have been available"
+                "but they all went to nodes that had just failed; that is only a possible outage, "
+                "because the other nodes may have been available"
             )
 
 

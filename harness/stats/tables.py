@@ -103,6 +103,12 @@ def _performance(
     return Table(title, headings, [[name, *cells(row)] for name, row in rows])
 
 
+def _longest(part: Summary | Outages, kind: str) -> str:
+    """Return the longest outage, or a range if a possible outage is longer."""
+    lengths = (part.longest_unavailable_s, part.longest_possible_s)
+    return " to ".join(dict.fromkeys(seconds_text(each[kind] or 0) for each in lengths))
+
+
 def _outages(summary: Summary) -> Table:
     parts: list[tuple[str, Summary | Outages]] = [("", summary)]
     parts += [(f" of shard {name_text(name)}", each) for name, each in summary.shards.items()]
@@ -111,7 +117,7 @@ def _outages(summary: Summary) -> Table:
             ("all operations" if kind == ANY else kind) + suffix,
             f"{len(part.outages[kind]):,}",
             seconds_text(total_s),
-            seconds_text(part.longest_unavailable_s[kind] or 0),
+            _longest(part, kind),
         ]
         for suffix, part in parts
         for kind, total_s in part.unavailable_s.items()

@@ -67,6 +67,13 @@ class Availability:
     """For each fault, what followed its end. It is None without an end or without requests."""
     confirmed_after_ends: list[Aftermath | None]
     """The same for the `confirmed` outages."""
+    possible_after_ends: list[Aftermath | None]
+    """The same if the `possible` periods were outages too."""
+
+    @property
+    def longest_possible_s(self) -> float:
+        """The length of the longest outage if the `possible` periods were outages too."""
+        return max(self.outages.longest_s, self.possible.longest_s)
 
 
 class Overlong(NamedTuple):
@@ -124,6 +131,11 @@ class Service:
     def outages(self) -> Unavailability:
         """The periods in which clients waited, and no operation of any kind was served."""
         return self._outages([each.wait for each in self._overall if each.is_outage])
+
+    @cached_property
+    def longest_possible_s(self) -> float:
+        """The length of the longest of these periods, even if a dead follower would explain it."""
+        return self._outages([each.wait for each in self._overall]).longest_s
 
     @cached_property
     def _overall(self) -> list[Found]:
@@ -364,6 +376,7 @@ class Service:
         met = requests_met(faults, timings, threshold_s=threshold_s)
         aftermaths = aftermaths_of(faults, waits, timings, threshold_s=threshold_s)
         pairs = list(zip(recoveries, met, strict=True))
+        possible = [each.wait for each in periods]
         confirmed = [wait._replace(start=start, end=end) for wait, start, end in found]
         return Availability(
             outages=self._outages(waits),
@@ -371,6 +384,7 @@ class Service:
             possible=self._outages([each.wait for each in periods if not each.is_outage]),
             periods=periods,
             confirmed_after_ends=aftermaths_of(faults, confirmed, timings, threshold_s=threshold_s),
+            possible_after_ends=aftermaths_of(faults, possible, timings, threshold_s=threshold_s),
             recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
             met_requests=[has_met or s != 0 for s, has_met in pairs],
             after_ends=[

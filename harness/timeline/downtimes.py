@@ -1,30 +1,21 @@
-"""Find the times in which a node was down, as far as the requests to it show.
+"""Find since when a node was down, and which nodes served before, as far as the requests show.
 
 A request is *served* if it succeeds within the threshold of an outage. A node is *down* from an unserved
-request until it succeeds again, or else until its last response.
+request until it succeeds again.
 """
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Sequence
 from functools import cached_property
 from itertools import compress, count
 from math import inf
 from operator import and_, sub
-from typing import Final, NamedTuple
+from typing import Final
 
 from gong.harness.timeline.clients import Sources
 from gong.history import Outcome
 from gong.history.analysis import Timings
-
-
-class Downtime(NamedTuple):
-    """The period from the first call to the last response of consecutive unserved requests of a node."""
-
-    start: float
-    end: float
-    has_shared_load: bool
-    """Whether another node served after this one had last begun to serve, and before it went down."""
 
 
 class Downtimes:
@@ -39,23 +30,15 @@ class Downtimes:
         self.is_served: Final = bytes(map(and_, self.is_ok, is_prompt))
         self.served: Final = [*compress(count(), self.is_served)]
         """The places of the served requests."""
-        self._found: dict[int, Downtime] = {}
 
-    def at(self, place: int) -> Downtime:
-        """Return the downtime that an unserved request is a part of."""
-        if place not in self._found:
-            places, timings = self._places[self.nodes[place]], self.timings
-            down = self._run_at(places, bisect_left(places, place))
-            up = self._run_at(places, down.start - 1) if down.start else range(0)
-            since = bisect_left(self.served, places[up.start]) if up else 0
-            for requests in self._between_successes(places[down.start : down.stop]):
-                downtime = Downtime(
-                    start=timings.calls[requests[0]],
-                    end=max(map(timings.returns.__getitem__, requests)),
-                    has_shared_load=bisect_left(self.served, requests[0]) - since > len(up),
-                )
-                self._found.update(dict.fromkeys(requests, downtime))
-        return self._found[place]
+    def down_since(self, place: int) -> float:
+        """Return the first call of the downtime that an unserved request is a part of."""
+        return self._starts[place]
+
+    def last_servers(self, time: float, most: int) -> list[Hashable]:
+        """Return the nodes of the last requests that were called before a time, and served."""
+        end = bisect_left(self.served, bisect_left(self.timings.calls, time))
+        return [self.nodes[place] for place in self.served[max(end - most, 0) : end]]
 
     def place_of(self, position: int, call: float) -> int:
         """Return the place of the request that has this position in the history, and this call."""
@@ -63,28 +46,17 @@ class Downtimes:
         return next(place for place in places if self.timings.positions[place] == position)
 
     @cached_property
-    def _places(self) -> dict[Hashable, list[int]]:
-        places = defaultdict[Hashable, list[int]](list)
-        for place, node in enumerate(self.nodes):
-            places[node].append(place)
-        return places
-
-    def _run_at(self, places: Sequence[int], number: int) -> range:
-        """Return the numbers around one of a node's requests that were all served, or all unserved."""
-        is_served, first, last = self.is_served, number, number
-        while first and is_served[places[first - 1]] == is_served[places[number]]:
-            first -= 1
-        while last + 1 < len(places) and is_served[places[last + 1]] == is_served[places[number]]:
-            last += 1
-        return range(first, last + 1)
-
-    def _between_successes(self, unserved: Sequence[int]) -> Iterator[Sequence[int]]:
-        """Split a node's requests where a late success has shown that it was only slow."""
-        first, success = 0, inf
-        for number, place in enumerate(unserved):
-            if self.timings.calls[place] >= success:
-                yield unserved[first:number]
-                first, success = number, inf
+    def _starts(self) -> dict[int, float]:
+        """A downtime also ends where a late success has shown that the node was only slow."""
+        starts = dict[int, float]()
+        since, ends = dict[Hashable, float](), defaultdict[Hashable, float](lambda: -inf)
+        for place, (node, is_served) in enumerate(zip(self.nodes, self.is_served, strict=True)):
+            if is_served:
+                ends[node] = -inf
+                continue
+            if (call := self.timings.calls[place]) >= ends[node]:
+                since[node], ends[node] = call, inf
             if self.is_ok[place]:
-                success = min(success, self.timings.returns[place])
-        yield unserved[first:]
+                ends[node] = min(ends[node], self.timings.returns[place])
+            starts[place] = since[node]
+        return starts

@@ -1,18 +1,15 @@
 """Find the outages of a set of requests.
 
 An outage is a period of more than 0.2 s from a request that fails or waits until the next success,
-unless all such requests in it went to nodes that were down while the others went on serving.
+unless the failure of a few of the serving nodes explains all such requests in it.
 
 A period counts as a whole or not at all, because in a real outage the nodes fail and recover one after
 another, so that each of them may seem to be the only one.
 
-The history shows that the others went on serving in one of two ways:
-
-- The nodes were already down when the last request before the period was served.
-- One or two nodes, and at most half, had shared the load with others, and were still down after
-  another node had served the first request after the period. A leader leaves the same history if no
-  request reaches another node before the election is over. Such a period is therefore no outage, but
-  it passes no limit either.
+If the nodes were already down when the last request before the period was served, the others went on
+serving. If they failed later, nothing shows that: a follower leaves the same history as a leader whose
+successor is elected before the next request reaches it. Such a period is a *possible* outage. It breaks
+no limit and passes none, and the figures show it beside the outages.
 """
 
 from bisect import bisect_left, bisect_right
@@ -21,12 +18,16 @@ from itertools import compress
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.harness.timeline.downtimes import Downtime, Downtimes
+from gong.harness.timeline.downtimes import Downtimes
 from gong.history.analysis import Wait
 
 _DOWN_MAX: Final = 2
 """How many nodes may seem to fail together. If a history names no nodes, each client stands for one,
 and half of many clients would explain a long outage."""
+_RECENT: Final = 32
+"""How many of the last served requests show which nodes share the load."""
+_ALONE: Final = 16
+"""After how many requests in a row a node is their only server, and did not get them by chance."""
 
 
 class Found(NamedTuple):
@@ -67,7 +68,7 @@ class OutageSearch:
             new = self._first_not_down_before(gap, unserved)
             found = [*self._parts_of(wider, gap, unserved)]
             if new < inf:
-                confirmed = max(new, self._first_not_down_after(gap, unserved))
+                confirmed = max(new, self._first_unexplained(unserved))
                 confirmed = min([confirmed, *(each.confirmed_start for each in found)])
                 start = self._calls[unserved[0]] if confirmed < inf else new
                 found = [self._found(gap, start, confirmed, unserved)]
@@ -100,23 +101,29 @@ class OutageSearch:
         """Return the first call to a node that was not yet down at the last service before a gap."""
         number = self._served_by(gap.end) - 1
         last = self._calls[self._served[number]] if number >= 0 else -inf
-        return next((self._calls[p] for p in unserved if self._downtime(p).start >= last), inf)
+        return next((self._calls[p] for p in unserved if self._down_since(p) >= last), inf)
 
-    def _first_not_down_after(self, gap: Wait, unserved: Sequence[int]) -> float:
-        """Return the first call that shows more than a few nodes that stayed down after a gap."""
-        number = self._served_by(gap.end)
-        if number == len(self._served):
-            return -inf
-        following, down = self._served[number], set[Hashable]()
-        # When an outage ends, the requests that have waited for it return in any order.
-        settled = self._returns[following] + self._threshold
+    def _first_unexplained(self, unserved: Sequence[int]) -> float:
+        """Return the first call that the failure of a few of the serving nodes does not explain."""
+        down = set[Hashable]()
         for place in unserved:
-            downtime = self._downtime(place)
             down.add(self._nodes[place])
-            is_few = self._nodes[following] not in down and len(down) <= self._down_max
-            if not (is_few and downtime.has_shared_load and downtime.end > settled):
+            if len(down) > self._down_max or not self._had_shared_load(place):
                 return self._calls[place]
         return inf
+
+    def _had_shared_load(self, place: int) -> bool:
+        """Return whether a request's node had served in turn with others until it went down.
+
+        Otherwise, the clients depended on it, or on a node whose requests it has taken over.
+        """
+        node, since = self._nodes[place], self._down_since(place)
+        own, everything = (s.last_servers(since, _RECENT) for s in (self._own, self._everything))
+        if len({*everything}) < 2 or own[-_ALONE:].count(node) == _ALONE:
+            return False
+        # A few requests may have missed the node by chance.
+        telling = (nodes for nodes in (own, everything) if len(nodes) == _RECENT)
+        return all(_is_followed(node, nodes) for nodes in telling)
 
     def _parts_of(
         self, wider: Sequence[Found], gap: Wait, unserved: Sequence[int]
@@ -135,11 +142,15 @@ class OutageSearch:
         """Count the served requests that came before a gap. Later ones were called close to its end."""
         return bisect_left(self._served, bisect_left(self._calls, gap_end - self._threshold))
 
-    def _downtime(self, place: int) -> Downtime:
-        """Return for how long a request's node was down, for this set or for all requests."""
-        own, everything = self._own.at(place), self._everything
+    def _down_since(self, place: int) -> float:
+        """Return since when a request's node was down, for this set or for all requests."""
+        own, everything = self._own.down_since(place), self._everything
         other = everything.place_of(self._own.timings.positions[place], self._calls[place])
         if everything.is_served[other]:  # a refusal that only looks like a response
             return own
-        start, end, _ = everything.at(other)
-        return own._replace(start=min(own.start, start), end=max(own.end, end))
+        return min(own, everything.down_since(other))
+
+
+def _is_followed(node: Hashable, servers: list[Hashable]) -> bool:
+    """Return whether another node served after this one had served."""
+    return node in servers and len({*servers[servers.index(node) :]}) > 1

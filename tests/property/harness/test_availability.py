@@ -185,10 +185,15 @@ RULES = {
         (servers, "check_outages", "if each.is_confirmed", "if each.kind is None"),
     ],
     timeouts_that_outlast_an_outage_do_not_hide_it: [
-        (OutageSearch, "_first_not_down_after", "is_few and downtime.has_shared_load and ", ""),
+        (OutageSearch, "_first_unexplained", "len(down) > self._down_max or ", ""),
     ],
     a_dead_follower_is_no_outage: [
-        (OutageSearch, "_downtime", "min(own.start, start), end=max(own.end, end)", "inf, end=0"),
+        (
+            OutageSearch,
+            "periods",
+            "found = [*self._parts_of(wider, gap, unserved)]",
+            "found = [Found(gap, 0, 0)]",
+        ),
         (suspects._Search, "periods", "active and not is_of_node", "active"),
     ],
     errors_by_chance_make_no_suspect: [

@@ -31,51 +31,40 @@ def next_success(row, rows):
     return next((each.end for each in rows if each.outcome == "ok" and each.call > row.call), inf)
 
 
-def downtime(row, rows):
-    """Return the first call and the last response of the requests with which a node was down."""
+def down_since(row, rows):
+    """Return the first call of the requests with which a node was down."""
     of_node = groupby((each for each in rows if each.node == row.node), is_unserved)
     parts = [[]]
     for each in next(run for run in ([*group] for _, group in of_node) if row in run):
         if any(earlier.outcome == "ok" and earlier.end <= each.call for earlier in parts[-1]):
             parts.append([])
         parts[-1].append(each)
-    part = next(part for part in parts if row in part)
-    return part[0].call, max(each.end or inf for each in part)
+    return next(part for part in parts if row in part)[0].call
 
 
-def has_shared_load(row, rows):
-    """Whether another node served between the start of a node's last service and its downtime."""
-    down = downtime(row, rows)[0]
-    earlier = (each for each in rows if each.node == row.node and each.call < down)
-    starts = [next(run).call for is_down, run in groupby(earlier, is_unserved) if not is_down]
-    others = (each for each in rows if each.node != row.node and not is_unserved(each))
-    return any(max(starts, default=-inf) < each.call < down for each in others)
-
-
-def times_down(row, rows, everything):
-    return *downtime(row, rows), *downtime(row, everything)
+def had_shared_load(row, rows, everything):
+    since = min(down_since(row, rows), down_since(row, everything))
+    own, of_all = (
+        [each.node for each in some if not is_unserved(each) and each.call < since][-32:]
+        for some in (rows, everything)
+    )
+    telling = (nodes for nodes in (own, of_all) if len(nodes) == 32)
+    is_shared = all(any(a == row.node != b for a, b in pairwise(nodes)) for nodes in telling)
+    return is_shared and len(set(of_all)) > 1 and own[-16:] != [row.node] * 16
 
 
 def were_down_before(unserved, start, rows, everything):
     """Whether the nodes of a gap's requests were down when the last request before it was served."""
     served = (row.call for row in rows if not is_unserved(row) and row.end <= start)
     last = max(served, default=-inf)
-    return all(min(times_down(row, rows, everything)) < last for row in unserved)
+    return all(min(down_since(row, rows), down_since(row, everything)) < last for row in unserved)
 
 
-def stayed_down(unserved, start, rows, everything):
-    """Whether a few nodes that had shared the load were down when another served after their gap."""
-    following = next((row for row in rows if not is_unserved(row) and row.end > start), None)
-    down = {row.node for row in unserved}
-    return (
-        following is not None
-        and following.node not in down
-        and len(down) <= len({row.node for row in everything if not is_unserved(row)}) / 2
-        and all(has_shared_load(row, rows) for row in unserved)
-        and all(
-            max(times_down(row, rows, everything)) > following.end + THRESHOLD for row in unserved
-        )
-    )
+def were_few(unserved, rows, everything):
+    """Whether a gap's requests went to a few of the nodes that had shared the load."""
+    serving = {row.node for row in everything if not is_unserved(row)}
+    is_few = len({row.node for row in unserved}) <= len(serving) / 2
+    return is_few and all(had_shared_load(row, rows, everything) for row in unserved)
 
 
 class Naive:
@@ -124,7 +113,7 @@ class Naive:
             ]
             if were_down_before(unserved, start, rows, everything):
                 found += (part for part in parts if part[1] - part[0] > THRESHOLD)
-            elif parts or not stayed_down(unserved, start, rows, everything):
+            elif parts or not were_few(unserved, rows, everything):
                 found.append((start, end, right != inf))
         return found
 

@@ -59,32 +59,24 @@ def test_clients_that_all_wait_show_an_outage_of_each_kind_that_they_wait_for(sy
     for seed in range(100):
         choices = {"clients": (2, 3, 6), "rate": (50,), "timeout_s": (5,), "outage_s": (1.05, 3)}
         scenario = drawn(seed, symptom=(symptom,), **choices)
-        for operations, windows in reported(scenario):
-            if any(0 <= each.call_time / NS_PER_S - DOWN_AT_S < 0.5 for each in operations):
-                longest_s = max((end - begin for begin, end in windows), default=0)
-                assert longest_s > scenario.outage_s - 0.15, scenario
+        history = history_of(scenario)
+        service = Service(Timeline(history))
+        early = [e for e in history.operations if 0 <= e.call_time / NS_PER_S - DOWN_AT_S < 0.5]
+        # If they all happen to wait for one of several serving nodes, it may be a follower.
+        is_unclear = scenario.routing == "random" and len({each.node for each in early}) == 1
+        for each in (service, *{e.f: service.by_kind[f"{e.f}s"] for e in early}.values()):
+            longest_s = each.longest_possible_s if is_unclear else each.outages.longest_s
+            assert longest_s > scenario.outage_s - 0.15, scenario
 
 
 @pytest.mark.parametrize("routing", ["pinned", "random"])
-def test_a_dead_follower_is_no_outage(routing):
-    for seed in range(100):
-        choices = {"clients": (3, 6, 30), "rate": (10, 50), "timeout_s": (0.5, 1)}
-        scenario = drawn(seed, routing=(routing,), **choices, **FOLLOWER)
-        (_, windows), *_ = reported(scenario)
-        assert windows == [], scenario
-
-
-def test_a_dead_follower_counts_only_if_the_requests_are_too_few_to_show_that_others_serve():
-    """One example is that all clients wait until the follower itself responds, as for a leader."""
-    counted = []
+def test_a_dead_follower_is_no_outage_of_any_kind_and_breaks_no_limit(routing):
     for seed in range(300):
-        scenario = drawn(seed, routing=("pinned", "random"), clients=(2, 3, 6, 30), **FOLLOWER)
-        for operations, windows in reported(scenario):
-            others = [each for each in operations if each.node != "n0"]
-            counted.append(bool(windows))
-            for begin, end in windows:
-                assert end - begin <= interval_s(others, begin, end), scenario
-    assert sum(counted) < 0.04 * len(counted)
+        scenario = drawn(seed, routing=(routing,), clients=(2, 3, 6, 30), **FOLLOWER)
+        service = Service(Timeline(history_of(scenario)))
+        sets = (service, *service.by_kind.values())
+        assert not any(each.outages.windows for each in sets), scenario
+        assert [*service.overlong(UNAVAILABLE_S)] == [], scenario
 
 
 def test_a_history_that_fits_a_follower_and_a_leader_neither_breaks_nor_passes_a_limit():

@@ -103,6 +103,13 @@ def test_a_short_maximum_latency_is_not_rounded_below_the_percentiles() -> None:
     assert "p99 0.4 ms, max 0.4 ms" in summary_of(fast)
 
 
+def test_a_possible_outage_is_shown_if_it_is_the_longest() -> None:
+    assert "longest outage 0.6 s, possibly 1.1 s" in summary_of(
+        RESULT | {"longest_possible_s": 1.1}
+    )
+    assert "possibly" not in summary_of(RESULT | {"longest_possible_s": 0.6})
+
+
 def test_a_count_of_one_is_singular() -> None:
     text = summary_of(RESULT | {"retries": 1, "leader_changes": 1})
     assert "unknown), 1 retry\n" in text

@@ -6,6 +6,7 @@ from gong.harness.stats.limits import judge
 from gong.harness.stats.sources import Source
 from gong.harness.stats.summary import Limits, measure
 from gong.history import Recorder, load
+from tests.support.command_line import caller
 
 
 @pytest.mark.parametrize(("is_asked", "outcome"), [(False, "passed"), (True, "failed")])
@@ -80,4 +81,27 @@ def test_requests_that_reach_only_a_dead_node_decide_no_limit(tmp_path, limit_s,
     measured = measure(source, load(path), is_compared=False, is_plotted=False, limits=limits)
     assert judge([measured], [], limits).outcome == outcome
     assert measured.summary.longest_unavailable_s["writes"] == 0
+    assert measured.summary.longest_possible_s["writes"] == 3
     assert "from 3.0 s, no writes were served for 3.00 s" in " ".join(measured.summary.warnings)
+
+
+def test_a_possible_outage_is_shown_as_a_range_and_decides_no_recovery(tmp_path, capsys):
+    """n0 is restarted at second 3, and gets all requests until second 6 without serving any."""
+    path, tick = tmp_path / "history.jsonl", 0
+    with Recorder(path, lambda: tick * 10**8) as recorder:
+        for tick in range(80):
+            if tick in (29, 30):
+                f, end = ("kill", "starts") if tick == 29 else ("restart", "ends")
+                recorder.annotate("nemesis", f, {"node": "n0", end: 1})
+            node = "n0" if 30 <= tick < 60 else f"n{(tick + 1) % 3}"
+            call = recorder.invoke(0, "put", tick, key="a", node=node)
+            if 30 <= tick < 60:
+                recorder.fail(call, "connection refused")
+            else:
+                recorder.ok(call, tick)
+    source = Source(name="history")
+    for limit_s, outcome in ((2, "undecided"), (4, "passed")):
+        limits = Limits(recovery_s=limit_s)
+        measured = measure(source, load(path), is_compared=False, is_plotted=False, limits=limits)
+        assert judge([measured], [], limits).outcome == outcome
+    assert "0 to 3.00" in caller(capsys)("stats", str(path)).out
