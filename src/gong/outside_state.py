@@ -45,7 +45,9 @@ Variable = tuple[str, tuple[str, str], Callable[[], object], _Undo]
 class OutsideState:
     """The state outside the instances of `kind`, as it is now. Create this before the first call."""
 
-    def __init__(self, kind: type) -> None:
+    def __init__(self, kind: type, *, is_restorable: bool = True) -> None:
+        """`restore` needs `is_restorable`, which keeps a copy of each container."""
+        self._is_restorable = is_restorable
         self._package = package_of(kind.__module__)
         self._is_own_module: dict[str, bool] = {}
         self._classes: list[type] = []
@@ -95,11 +97,12 @@ class OutsideState:
         """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
         return next(iter(self.changes()), None)
 
-    def changes(self) -> list[str]:
-        """Return everything that has changed."""
+    def changes(self, *, is_ignored: Callable[[str], bool] = lambda _words: False) -> list[str]:
+        """Return everything that has changed. What `is_ignored` is not looked at."""
         self._calls_since_comparison = 0
-        now = self._contents([])
-        return [name for name in self._first | now if self._first.get(name) != now.get(name)]
+        now = self._contents([], is_ignored=is_ignored)
+        names = (name for name in self._first | now if self._first.get(name) != now.get(name))
+        return [name for name in names if not is_ignored(name)]
 
     def restore(self, names: Iterable[str]) -> None:
         """Undo the changes of these things, in place. An `itertools.count` cannot go back."""
@@ -171,7 +174,13 @@ class OutsideState:
             defaults = function.__defaults__, function.__kwdefaults__
             yield f"a default argument of {owner}", (owner, owner), lambda: defaults, lambda: None
 
-    def _contents(self, alive: list[object], *, is_first: bool = False) -> dict[str, list[object]]:
+    def _contents(
+        self,
+        alive: list[object],
+        *,
+        is_first: bool = False,
+        is_ignored: Callable[[str], bool] = lambda _words: False,
+    ) -> dict[str, list[object]]:
         attributes = {
             f"the class attribute {kind.__qualname__}.{name}": (kind, name, value)
             for kind in self._classes
@@ -186,9 +195,11 @@ class OutsideState:
             self._names[words] = name, f"{kind.__qualname__}.{name}"
         values = {words: value for words, (_, _, value) in attributes.items()}
         values |= {name: read() for name, read in self._variables.items()}
+        keeps_copies = is_first and self._is_restorable
         return {
-            name: self._flattened(value, alive, self._undo[name] if is_first else None)
+            name: self._flattened(value, alive, self._undo[name] if keeps_copies else None)
             for name, value in values.items()
+            if not is_ignored(name)
         }
 
     def _flattened(
@@ -210,6 +221,9 @@ class OutsideState:
             parts = self._parts(one)
             if undo is not None and parts is not None:
                 undo += _refills(one)
+            if parts and ATOMS.issuperset(kinds := tuple(map(type, parts))):
+                found += (id(type(one)), kinds), *parts  # a table needs no loop in Python
+                continue
             found.append(id(one) if parts is None else (id(type(one)), len(parts)))
             left += parts or ()
         return found
@@ -219,7 +233,7 @@ class OutsideState:
         kind = type(value)
         if issubclass(kind, dict):
             return [*dict.keys(value), *dict.values(value)]
-        if issubclass(kind, list | tuple | set | frozenset | deque | bytearray):
+        if issubclass(kind, (list, tuple, set, frozenset, deque, bytearray)):
             return list(value)
         if kind in _PARTS:
             return _PARTS[kind](value)
@@ -227,11 +241,13 @@ class OutsideState:
             return [hash(value.getstate()[1])]
         if kind is FunctionType:
             return [id(value), vars(value)] if self._is_own(value.__module__) else None
-        is_record = issubclass(kind, SimpleNamespace | UserDict | UserList)
-        if issubclass(kind, type | Enum) or not (is_record or self._is_own(kind.__module__)):
+        is_record = issubclass(kind, (SimpleNamespace, UserDict, UserList))
+        if issubclass(kind, (type, Enum)) or not (is_record or self._is_own(kind.__module__)):
             return None
         with suppress(TypeError):  # an object of an extension type
-            return [object.__getstate__(value), getattr(value, "__dict__", None)]
+            state = object.__getstate__(value)
+            slots = state[1] if isinstance(state, tuple) else None
+            return [slots, getattr(value, "__dict__", None)]
         return None
 
 

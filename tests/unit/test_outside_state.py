@@ -61,6 +61,7 @@ def class_with(monkeypatch):
         ("Node()", "the class attribute Node.made"),
         ("seen['a'].append(1)", "the variable shop.seen"),
         ("[seen.pop(k) for k in 'a']", "the variable shop.seen"),
+        ("TABLE['a'][0] = True", "the variable shop.TABLE"),
         ("helper()", "the variable shop.total"),
         ("next(ids)", "the variable shop.ids"),
         ("rng.random()", "the variable shop.rng"),
