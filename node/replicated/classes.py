@@ -8,6 +8,7 @@ module, so a class can move, and one member may run as `__main__` what another o
 import math
 import re
 import sys
+from _thread import LockType, RLock, allocate_lock
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -100,7 +101,21 @@ class NotANumber:
         self.value = value
 
 
+def _lock(is_held: bool) -> LockType:
+    lock = allocate_lock()
+    if is_held:
+        lock.acquire()
+    return lock
+
+
+def _require_released(lock: Any) -> None:  # noqa: ANN401 - the stubs lack its method
+    if lock._is_owned():  # noqa: SLF001 - `locked` needs Python 3.14
+        raise UnsupportedError(lock, "an RLock that a thread still holds")
+
+
 _NEWER_CONVERSIONS: Final[dict[type, Conversion]] = {
+    LockType: (LockType.locked, _lock),
+    RLock: (_require_released, lambda _: RLock()),
     NotANumber: (
         lambda marked: marked.value is math.nan,  # noqa: PLW0177 - the identity is meant
         lambda is_constant: math.nan if is_constant else float("nan"),
@@ -114,6 +129,12 @@ _NEWER_CONVERSIONS: Final[dict[type, Conversion]] = {
 
 NEWER_TYPES: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES, SentinelName)
 """The types that `Style.OLD` lacks."""
+
+_WAITING: Final = ("threading", "queue", "_queue", "asyncio.locks", "asyncio.queues")
+_NO_WAITING: Final = (
+    "a member runs one method at a time, so no method can wait for another: replace a queue with a"
+    " deque or a heapq list, and an event, a condition or a semaphore with a plain value"
+)
 
 _BASES: Final[tuple[type, ...]] = (
     OrderedDict, defaultdict, dict, list, deque, set, bytearray, tuple, frozenset, Random,
@@ -293,6 +314,8 @@ class Classes:
             return shape
         module = "" if _is_own(kind) or kind.__module__ == "builtins" else f"{kind.__module__}."
         what = f"a value of the type {module}{kind.__qualname__}"
+        if kind.__module__ in _WAITING:
+            raise UnsupportedError(value, f"{what} ({_NO_WAITING})")
         if not _is_own(kind):
             raise UnsupportedError(value, what)
         if self._by_name.get(_name_of(kind), kind) is not kind:
@@ -369,7 +392,8 @@ class Classes:
             shape = _composite(kind, name, self.style, *self._layout(kind))
             self.note_caches(kind)
         else:
-            is_numbered = kind is NotANumber and self.style is Style.EXACT
+            is_nan = kind is NotANumber and self.style is Style.EXACT
+            is_numbered = is_nan or kind in (LockType, RLock)
             shape = Shape(kind, name, conversion, has_identity=is_numbered)
         if shape is not None:
             self._shapes[kind] = shape

@@ -329,7 +329,8 @@ def _initial(calls: Calls) -> object:
     try:
         signature_of(calls.kind.__init__).bind(None)  # type: ignore[misc]
     except TypeError as error:
-        raise ConfigError(f"{calls.name}(): {error}; give each parameter a default") from None
+        advice = "give each parameter a default, or pass the arguments in a subclass's __init__"
+        raise ConfigError(f"{calls.name}(): {error}; {advice}") from None
     initial = calls.kind()
     try:
         encode(calls.classes, [initial], ("self",))

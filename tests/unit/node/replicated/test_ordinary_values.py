@@ -1,5 +1,7 @@
 """Values that applications hold without thinking about them behave as in the plain object."""
 
+import queue
+import threading  # noqa: TID251 - applications keep its locks in their objects
 from datetime import datetime
 
 import pytest
@@ -81,3 +83,54 @@ async def test_what_pydantic_parses_can_be_stored(zone):
     copy = log.call(2, "add", order)
     assert (copy, repr(copy)) == (order, repr(order))
     assert len(log.digests()) == 1
+
+
+class Guarded:
+    def __init__(self):
+        self.lock, self.reentrant, self.count = threading.Lock(), threading.RLock(), 0
+        self.same_lock = self.lock
+
+    def add(self):
+        with self.reentrant, self.reentrant:
+            self.count += 1
+        return self.count
+
+    def try_lock(self):
+        return self.lock.acquire(blocking=False)
+
+    def unlock(self):
+        self.same_lock.release()
+
+    def hold(self):
+        self.reentrant.acquire()
+
+
+async def test_a_lock_keeps_its_state_and_its_identity_in_a_snapshot():
+    log = Log(Guarded)
+    assert log.call(1, "add") == 1
+    assert log.call(1, "try_lock")
+    log.save(2)
+    log.start(2, Guarded)
+    assert len(log.digests()) == 1
+    assert not log.call(2, "try_lock")
+    log.call(2, "unlock")
+    assert log.call(2, "try_lock")
+    assert log.call(2, "add") == 2
+    assert len(log.digests()) == 1
+
+
+async def test_an_rlock_that_a_method_has_left_held_is_not_saved_as_released():
+    log = Log(Guarded)
+    log.call(1, "hold")
+    with pytest.raises(gong.NotEncodable, match=r"self\.reentrant .* a thread still holds"):
+        log.save(1)
+
+
+class Orders(queue.PriorityQueue):
+    pass
+
+
+@pytest.mark.parametrize("kind", [queue.Queue, queue.SimpleQueue, threading.Event, Orders])
+def test_the_refusal_of_what_makes_threads_wait_names_a_replacement(kind):
+    with pytest.raises(gong.NotEncodable, match="replace a queue with a deque"):
+        Encoder(Classes(Setting), []).encode([kind()], ["it"])
