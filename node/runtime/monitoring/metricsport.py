@@ -104,14 +104,10 @@ class MetricsPort:
         ]
         if request.method == b"HEAD":
             body = b""
-        for part in (
-            h11.Response(status_code=status, headers=headers),
-            h11.Data(data=body),
-            h11.EndOfMessage(),
-        ):
-            data = http.send(part)
-            if data:
-                await stream.send_all(data)
+        response = h11.Response(status_code=status, headers=headers)
+        parts = response, h11.Data(data=body), h11.EndOfMessage()
+        # With separate writes, a port that closes could leave a probe with only the headers.
+        await stream.send_all(b"".join(http.send(part) or b"" for part in parts))
 
     def _page_for(self, request: h11.Request) -> tuple[int, str, bytes]:
         """Return the status code, content type and body."""
