@@ -404,7 +404,7 @@ class ConditionReply:
         """The same information in words."""
         problems = []
         if self.is_disk_full:
-            problems.append("its disk is full, so it accepts no writes")
+            problems.append("its disk is full, so it cannot store writes")
         elif self.lacks_snapshot_space:
             problems.append("its disk has no space for a snapshot")
         if self.lag:

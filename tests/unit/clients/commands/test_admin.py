@@ -410,8 +410,8 @@ def test_full_disks_and_progress_are_shown() -> None:
     statuses = {1: linked(1, 2, 3, leader=1), 2: linked(2, 1, leader=1), 3: linked(3, 1, leader=1)}
     view = View((info(1), info(2), info(3)), statuses, conditions=conditions)
     assert to_lines(view)[-4:] == [
-        "replica 1: its disk is full, so it accepts no writes",
-        "replica 2: its disk is full, so it accepts no writes",
+        "replica 1: its disk is full, so it cannot store writes",
+        "replica 2: its disk is full, so it cannot store writes",
         "replica 2: it is catching up: it has half",
         "writes cannot succeed: the disk is full on 2 of 3 replicas",
     ]

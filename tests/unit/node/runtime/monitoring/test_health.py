@@ -60,7 +60,7 @@ def test_only_the_readiness_check_can_fail() -> None:
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
-        ({"is_disk_full": True}, "its disk is full, so it accepts no writes"),
+        ({"is_disk_full": True}, "its disk is full, so it cannot store writes"),
         ({"lag": "it has half"}, "it is catching up: it has half"),
         ({"lacks_snapshot_space": True}, ""),
     ],
