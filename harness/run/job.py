@@ -24,6 +24,8 @@ class Allowance:
 
     busy_s: float = 120.0
     check_s: float | None = None
+    run_s: float | None = None
+    """The CPU time after which a run in virtual time is ended, whatever it does."""
     mark: Path | None = None
     """A file that exists while a thread may be hanging. At its end, a search waits for such a run."""
     is_length_drawn: bool = False

@@ -55,6 +55,8 @@ class FindingKind(StrEnum):
     CUT_SHORT = "cut short"
     NEEDS_REAL_TIME = "needs real time"
     HUNG_RUN = "hung run"
+    BUSY_LOOP = "busy loop"
+    COSTLY_RUN = "costly run"
     NOT_CHECKED = "not checked"
     UNJUDGED = "unjudged operations"
     UNEXPLAINED_REPLY = "unexplained reply"
