@@ -21,7 +21,7 @@ import sys
 import weakref
 from _thread import LockType, RLock
 from abc import ABC
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
 from importlib.util import find_spec, resolve_name
@@ -49,7 +49,7 @@ class Reach(OutsideState):
     def __init__(self, kind: type) -> None:
         self._closed: dict[int, type] = {}
         """The type of each object that has refused to show its state, by the identity of the type."""
-        super().__init__(kind)
+        super().__init__(kind, is_restorable=False)
 
     def include(self, kinds: Iterable[type]) -> None:
         """Also watch what these classes can reach. Call this before their methods run."""
@@ -59,6 +59,12 @@ class Reach(OutsideState):
             self._search(tuple(new))
             now = self._contents(self._alive)
             self._first |= {words: it for words, it in now.items() if words not in known}
+
+    def is_named(self, words: str, names: Collection[str]) -> bool:
+        """Return whether one of `names` is among the `names_of` a variable."""
+        if all(name not in names for name in (words, *self._names[words])):
+            return False  # `names_of` looks at all other variables
+        return any(name in names for name in self.names_of(words))
 
     def closed(self) -> dict[str, type]:
         """Return each variable that holds an object whose changes cannot be seen, with its type."""

@@ -23,7 +23,8 @@ class Sentinels:
     """The sentinels that the methods of a class can reach. A change of one is reported."""
 
     def __init__(self, root: type, spaces: Iterable[type | ModuleType]) -> None:
-        reached = {id(value): value for value in OutsideState(root).objects}
+        outside = OutsideState(root, is_restorable=False)
+        reached = {id(value): value for value in outside.objects}
         self.by_name: Final[dict[str, object]] = {}
         self._names: dict[int, SentinelName] = {}
         for space in spaces:

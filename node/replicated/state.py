@@ -58,7 +58,7 @@ _SHORTAGE: Final = "shortage"
 _RELEASES: Final = "releases"
 """The note that says which release is in force."""
 
-_outside_state_of = cache(OutsideState)
+_outside_state_of = cache(partial(OutsideState, is_restorable=False))
 _reach_of = cache(Reach)
 """A class attribute outlives a member. One that is opened again must not take its data for a constant."""
 

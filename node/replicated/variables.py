@@ -13,6 +13,7 @@ import json
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from itertools import filterfalse
 from typing import Final
 
 from gong.node.errors import NotEncodable
@@ -51,13 +52,14 @@ class Variables:
 
     def unsaved(self) -> list[str]:
         """Describe each variable that may hold data, and is not declared as a cache."""
-        return self._undeclared(dict.fromkeys([*self._outside.changes(), *self._outside.closed()]))
+        closed = filterfalse(self._is_declared, self._outside.closed())
+        return list(dict.fromkeys([*self._changed(), *closed]))
 
     def _changed(self) -> list[str]:
-        return self._undeclared(self._outside.changes())
+        return self._outside.changes(is_ignored=self._is_declared)
 
-    def _undeclared(self, variables: Iterable[str]) -> list[str]:
-        return [it for it in variables if set(self._outside.names_of(it)).isdisjoint(self._caches)]
+    def _is_declared(self, variable: str) -> bool:
+        return self._outside.is_named(variable, self._caches)
 
     def problem(self) -> str:
         """Return why a snapshot would lose data, or an empty string."""

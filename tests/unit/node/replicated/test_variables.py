@@ -196,3 +196,14 @@ async def test_a_new_queue_in_place_of_a_used_one_ends_the_alarm(notes):
     assert declaration(log) == ["KEYS"]
     log.call(1, "put", "")
     log.save(1)
+
+
+async def test_a_declared_variable_is_not_searched_for_changes(notes):
+    head = "class Rows(list):\n  reads = 0\n  def __iter__(self):\n    Rows.reads += 1\n    return iter(())"
+    log = Log(notes("", "pass"), size=1)
+    log.start(1, notes(f"{head}\nTABLE = Rows()", "len(TABLE)"), caches=["TABLE", "reads"])
+    log.call(1, "put", "a")
+    before = sys.modules["app"].Rows.reads
+    assert log.digests()
+    log.save(1)
+    assert sys.modules["app"].Rows.reads == before
