@@ -14,13 +14,14 @@ from gong.harness.first_test.patterns import (
     trial_value,
 )
 from gong.harness.first_test.probe import (
-    PAUSE_S,
     Exchange,
     Probe,
     TrialFailed,
+    keys_of,
     matching,
     new_key,
     replies_of,
+    with_values,
 )
 
 _SAMPLES: Final = 4
@@ -70,40 +71,31 @@ async def try_changes(probe: Probe, *, writer: Node, reader: Node) -> Changes:
 
     async def new_values() -> list[tuple[Node, str, str]]:
         writes = [await probe.put(writer, new_key()) for _ in nodes]
-        await _settled(probe, reader, writes, has_values=True)
+        await probe.read_back([reader], writes)
         return [(node, each.key, each.value) for node, each in zip(nodes, writes, strict=True)]
 
     if probe.requests.delete:
         deletes = [await probe.delete(*each) for each in await new_values()]
-        reads = await _settled(probe, reader, deletes, has_values=False)
-        gone = {each.key for each in reads if each.reply is not None and not each.has_value}
-        changes.reads_of_deleted = [each for each in reads if each.key in gone]
+        reads = await probe.read_back(
+            [reader], probe.may_be_ok(deletes), lambda r: not with_values(r)
+        )
+        changes.reads_of_deleted = [e for e in reads if e.reply is not None and not e.has_value]
+        gone = keys_of(changes.reads_of_deleted)
         changes.deleted = _successes(probe, "--delete", deletes, gone)
         changes.without_effect += [each for each in deletes if each.key not in gone]
     if probe.requests.cas:
         stored = await new_values()
         changes.mismatched = [await probe.cas(writer, key, _OTHER) for _, key, _ in stored]
         swaps = [await probe.cas(*each) for each in stored]
-        reads = await _settled(probe, reader, swaps, has_values=True)
-        replaced = {each.key for each in reads if each.has_value}
+        reads = await probe.read_back([reader], probe.may_be_ok(swaps))
+        replaced = keys_of(with_values(reads))
         changes.swapped = _successes(probe, "--cas", swaps, replaced)
         changes.without_effect += [each for each in swaps if each.key not in replaced]
     return changes
 
 
-async def _settled(
-    probe: Probe, reader: Node, writes: Sequence[Exchange], *, has_values: bool
-) -> list[Exchange]:
-    """Read the keys, and once more after a while if an acknowledged write has had no effect yet."""
-    reads = await probe.read_back(reader, writes, PAUSE_S)
-    pairs = zip(writes, reads, strict=True)
-    if any(probe.may_be_ok(write) and read.has_value != has_values for write, read in pairs):
-        return await probe.read_back(reader, writes, probe.replication_s)
-    return reads
-
-
 def _successes(probe: Probe, flag: str, sent: Sequence[Exchange], keys: set[str]) -> list[Exchange]:
-    successes = [each for each in sent if each.key in keys and probe.may_be_ok(each)]
+    successes = [each for each in probe.may_be_ok(sent) if each.key in keys]
     probe.shown.append((successes or sent)[0])
     if not successes:
         raise TrialFailed(
@@ -125,7 +117,7 @@ async def learn_absent_keys(probe: Probe, node: Node, lessons: Lessons) -> None:
     """Add the replies for absent keys. `node` serves, but may not survive these requests."""
 
     async def has_survived(flag: str, sent: Sequence[Exchange]) -> bool:
-        if replies_of(sent) and probe.may_be_ok(await probe.put(node, new_key())):
+        if replies_of(sent) and probe.may_be_ok([await probe.put(node, new_key())]):
             return True
         lessons.notes.append(
             f"{node.name} stopped replying after a {flag} of an absent key. The test sends such "

@@ -10,13 +10,11 @@ from gong.harness.first_test.roles import Roles
 
 @dataclass(slots=True, kw_only=True)
 class Lessons:
-    """What the test needs to know. The first seven fields are patterns, with None if there is none."""
+    """What the test needs to know. The first six fields are patterns, with None if there is none."""
 
     written: str
     found: str
     absent: str | None = None
-    refused: str | None = None
-    """The refusals of reads that the writes of a healthy cluster do not get."""
     deleted: str | None = None
     swapped: str | None = None
     mismatch: str | None = None
@@ -25,7 +23,8 @@ class Lessons:
     refusals: Refusals = field(default_factory=Refusals)
     misses: list[Exchange] = field(default_factory=list)
     """The reads of existing keys whose replies may be refusals, or may say that a node lacks the key."""
-    absent_replies: list[str] = field(default_factory=list)
+    refused: list[Exchange] = field(default_factory=list)
+    """Those that have turned out to be refusals."""
     attributes: dict[str, object]
     """The attributes of the client that differ from their defaults."""
     value_bytes_max: int | None = None

@@ -101,8 +101,6 @@ def _widened(word: str, *, forms: int) -> str:
         return r"\d+"
     if _TRIAL_VALUE.fullmatch(word):
         return VALUE
-    if re.fullmatch(r"(k|n|node)\d+", word):  # a key, or the name of a node
-        return r"\w+\d"
     if re.search(r"\d", word):
         return r"\[.+\]" if word.startswith("[") else r"[\w.-]*\d[\w.-]*"
     if forms >= _RANDOM_MIN:

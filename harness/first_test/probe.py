@@ -1,7 +1,7 @@
 """Send single requests to a new cluster, and wait until it serves."""
 
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from http.client import HTTPException
@@ -69,8 +69,8 @@ class Probe:
         """The writes up to the first that was read back. An election may have refused them."""
         self.was_late = False
         """Whether the first write that was read back had been missing in an earlier read."""
-        self.election_s = 0.0
-        """The time that the cluster needed to serve."""
+        self.failover_s = 0.0
+        """The time in which the other nodes should have replaced a leader."""
         self._directory = directory
 
     async def begin(self, within_s: float) -> Exchange:
@@ -81,7 +81,7 @@ class Probe:
         if self.requests.join:
             await self._join(self.requests.join, within_s)
         found = await self._wait_first_write(within_s)
-        self.election_s = trio.current_time() - began
+        self.failover_s = min(2 * (trio.current_time() - began) + self.candidacy_s, within_s)
         return found
 
     def _find_framing(self) -> None:
@@ -128,11 +128,11 @@ class Probe:
             self.early_writes += latest
             await trio.sleep(PAUSE_S)
             # A server may acknowledge a write some time before it applies it.
-            writes = [*filter(self.may_be_ok, writes[-8 * len(latest) :]), *latest]
+            writes = [*self.may_be_ok(writes[-8 * len(latest) :]), *latest]
             reads = [await self.get(each.node, each.key, each.value) for each in writes]
             self.shown = [*latest, *reads[-len(latest) :]]
-            if found := [each for each in reads if each.has_value]:
-                self.was_late = not any(each.has_value for each in reads[-len(latest) :])
+            if found := with_values(reads):
+                self.was_late = not with_values(reads[-len(latest) :])
                 return found[-1]
             self.require_alive()
         node = next((each.node for each in writes if each.reply is None), self.nodes[0])
@@ -147,10 +147,11 @@ class Probe:
         if self.cluster.unexpected_ends:
             raise TrialFailed(self.cluster.unexpected_ends[0])
 
-    @property
-    def failover_s(self) -> float:
-        """The time in which the other nodes should have replaced a leader."""
-        return 2 * self.election_s + self.candidacy_s
+    def kill(self, nodes: Iterable[Node]) -> None:
+        """Kill those of the nodes that run."""
+        for node in nodes:
+            if self.cluster.is_up(node.number):
+                self.cluster.kill(node.number)
 
     def _advice(self, writes: Sequence[Exchange]) -> str:
         if not replies_of(writes):
@@ -170,11 +171,11 @@ class Probe:
             "of these replies acknowledges a write, pass its pattern as --written."
         )
 
-    def may_be_ok(self, write: Exchange) -> bool:
-        """Return whether the reply can be an acknowledgement. An error is none, whatever its effect."""
-        if write.reply is None:
-            return False
-        return self.is_declared(write) or not self._client(write.node).is_error(write.reply)
+    def may_be_ok(self, writes: Iterable[Exchange]) -> list[Exchange]:
+        """Return those whose reply can be an acknowledgement. An error is none, whatever its effect."""
+        is_error = self._client(self.nodes[0]).is_error
+        replied = (each for each in writes if each.reply is not None)
+        return [each for each in replied if self.is_declared(each) or not is_error(each.reply)]
 
     def is_declared(self, write: Exchange) -> bool:
         """Return whether the user has said that the reply is an acknowledgement."""
@@ -206,11 +207,24 @@ class Probe:
         return await self._send(node, self.requests.get, key=key, expected=expected)
 
     async def read_back(
-        self, node: Node, writes: Sequence[Exchange], after_s: float
+        self,
+        nodes: Sequence[Node],
+        writes: Sequence[Exchange],
+        is_settled: Callable[[list[Exchange]], bool] = lambda reads: with_values(reads) == reads,
     ) -> list[Exchange]:
-        """Give the node this time to apply the writes, and read the key of each."""
-        await trio.sleep(after_s)
-        return [await self.get(node, each.key, each.value) for each in writes]
+        """Read each write from each node, and once more after a while unless the reads are settled."""
+        reads: list[Exchange] = []
+        for pause_s in PAUSE_S, self.replication_s:
+            await trio.sleep(pause_s)
+            reads = []
+            for node in nodes:
+                for write in writes:
+                    reads.append(await self.get(node, write.key, write.value))
+                    if reads[-1].reply is None:  # the node may let each read time out
+                        break
+            if is_settled(reads):
+                break
+        return reads
 
     def _client(self, node: Node) -> Any:  # noqa: ANN401 - its type decides that of a request
         client = CLIENTS[self.requests.api](node)
@@ -253,6 +267,16 @@ def matching(pattern: str | None, exchanges: Iterable[Exchange]) -> list[Exchang
     if pattern is None:
         return []
     return [each for each in exchanges if matches_any(pattern, replies_of([each]))]
+
+
+def with_values(reads: Iterable[Exchange]) -> list[Exchange]:
+    """Return the reads that have found their values."""
+    return [each for each in reads if each.has_value]
+
+
+def keys_of(exchanges: Iterable[Exchange]) -> set[str]:
+    """Return the keys that the requests name."""
+    return {each.key for each in exchanges}
 
 
 def replies_of(exchanges: Iterable[Exchange]) -> list[str]:

@@ -8,7 +8,6 @@ import shlex
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import product
 from typing import Final
 
 import trio
@@ -20,9 +19,11 @@ from gong.harness.first_test.probe import (
     Exchange,
     Probe,
     TrialFailed,
+    keys_of,
     matching,
     new_key,
     replies_of,
+    with_values,
 )
 
 _EARLY_MAX: Final = 6
@@ -76,15 +77,15 @@ async def provoke_refusals(
 
     async def lost(writes: Sequence[Exchange], nodes: Sequence[Node]) -> list[Exchange]:
         """Leave out the writes that look like successes and that one of the nodes finds."""
-        missing = matching(success, writes)
-        for pause_s, node in product((PAUSE_S, probe.replication_s), nodes):
-            if missing:
-                reads = await probe.read_back(node, missing, pause_s if node is nodes[0] else 0)
-                missing = [w for w, read in zip(missing, reads, strict=True) if not read.has_value]
-        return [each for each in writes if each in missing or not matching(success, [each])]
+        alike = matching(success, writes)
+        keys = keys_of(alike)
+        reads = await probe.read_back(nodes, alike, lambda r: keys_of(with_values(r)) == keys)
+        found = keys_of(with_values(reads))
+        return [each for each in writes if each.key not in found]
 
-    refusals.writes += [each for each in probe.early_writes if not probe.may_be_ok(each)]
-    refusals.writes += await lost(matching(success, probe.early_writes)[:_EARLY_MAX], probe.nodes)
+    early = probe.early_writes
+    refusals.writes += [each for each in early if not probe.may_be_ok([each])]
+    refusals.writes += await lost(matching(success, early)[:_EARLY_MAX], probe.nodes)
     others = [node for node in writer.others if cluster.is_up(node.number)]
     rounds = [await _Round.prepare(probe, writer, acknowledged[-1]) for _ in range(_ROUNDS)]
 
@@ -106,35 +107,30 @@ async def provoke_refusals(
         for node in others:
             cluster.resume(node.number)
         note(done, await lost([each.writes[0] for each in done], probe.nodes))
-        _kill(probe, others[0].others)
+        probe.kill(others[0].others)
         done = await try_alone(others[0])
         note(done, await lost([each.writes[0] for each in done], others[:1]))
     if probe.requests.api == "command":  # a program also replies if it reaches no server
-        _kill(probe, probe.nodes)
+        probe.kill(probe.nodes)
         down = await rounds.pop().send(writer)
         refusals.while_down = down.writes
         note([down], down.writes)
     return refusals
 
 
-async def reads_of_deposed(probe: Probe, found: Exchange, failover_s: float) -> list[Exchange]:
+async def reads_of_deposed(probe: Probe, found: Exchange) -> list[Exchange]:
     """Replace the node that has served this read, and return its replies that then lack the value.
 
     The node has the key, so these replies do not mean that its own copy lacks it.
     """
     node, reads = found.served_by, []
     probe.cluster.pause(node.number)
-    await trio.sleep(failover_s)
+    await trio.sleep(probe.failover_s)
     probe.cluster.resume(node.number)
     for pause_s in PAUSE_S, probe.candidacy_s:  # it learns of its successor only after a while
-        reads += await probe.read_back(node, [found], pause_s)
+        await trio.sleep(pause_s)
+        reads.append(await probe.get(node, found.key, found.value))
     return [each for each in reads if not each.has_value]
-
-
-def _kill(probe: Probe, nodes: Sequence[Node]) -> None:
-    for node in nodes:
-        if probe.cluster.is_up(node.number):
-            probe.cluster.kill(node.number)
 
 
 class _Round:

@@ -6,14 +6,15 @@ only nominate phrases. A phrase counts if the nodes log it at the right moments 
 
 import re
 from collections.abc import Sequence
+from itertools import product, starmap
 from typing import Final, NamedTuple
 
 import trio
 
 from gong.harness.adapters import Node
 from gong.harness.cluster.log_excerpt import plain_text
-from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.first_test.patterns import escaped
+from gong.harness.first_test.probe import Probe
 
 _GAIN: Final = r"leader|leads|primary|master|elected|won\b"
 _LOSS: Final = r"follow|step\w* ?down|backup|secondary|demot|no longer|lost lead"
@@ -49,15 +50,13 @@ def may_log_roles(nodes: Sequence[Node]) -> bool:
     return len(nodes) >= 3 and any(re.search(f"(?i){_GAIN}", _logged(node)) for node in nodes)
 
 
-async def find_roles(
-    cluster: SystemCluster, *, leader: Node | None, failover_s: float
-) -> Roles | None:
+async def find_roles(probe: Probe, *, leader: Node | None) -> Roles | None:
     """Watch a failover in a cluster that has served a write, and that is unusable afterwards.
 
     `leader` is the only node that serves writes or reads, if there is one. gong sends no request
     meanwhile, so the new leader's phrase does not depend on a client's write.
     """
-    nodes = cluster.places
+    cluster, nodes, failover_s = probe.cluster, probe.cluster.places, probe.failover_s
     first = [_logged(node) for node in nodes]
     own = [[each for each in _phrases(_GAIN, log) if len(_in(each, first)) == 1] for log in first]
     old = leader.number - 1 if leader else own.index(max(own, key=len))
@@ -67,49 +66,32 @@ async def find_roles(
     cluster.pause(nodes[old].number)
     await trio.sleep(failover_s)
     second = [_logged(node) for node in nodes]
-    successors = {
-        gain: new[0]
-        for gain in own[old]
-        if len(new := [index for index in _in(gain, second) if index != old]) == 1
-    }
-    if not successors:
+    # The others may win in turns, for example because each leader waits for the paused node.
+    gains = [each for each in own[old] if len(_in(each, second)) > 1]
+    if not gains:
         return None
+    gains.sort(key=lambda gain: len(_in(gain, second)))
+    lines = {gain: nodes[old].last_logged(escaped(gain), whole_line=True) for gain in gains}
 
     cluster.resume(nodes[old].number)
     await trio.sleep(failover_s / 2)
     third = [_logged(node) for node in nodes]
-    losses = _phrases(_LOSS, third[old][len(second[old]) :])
+    losses = _phrases(_LOSS, third[old].removeprefix(second[old]))
+    # A leader may mention its followers, so the phrases must show one leader before and after.
     pairs = [
-        Roles(gain, loss)
-        for gain, new in successors.items()
-        for loss in losses
-        # A leader may mention its followers.
-        if loss not in first[old].partition(gain)[2] and loss not in third[new].partition(gain)[2]
-        if _claimants(Roles(gain, loss), third) == [new]
+        roles
+        for roles in starmap(Roles, product(gains, losses))
+        if _claimants(roles, first) == [old] and len(_claimants(roles, third)) == 1
     ]
-    # Without a phrase for the loss, the deposed leader must at least have stopped logging its own.
-    pairs += [Roles(gain, None) for gain in successors if _is_over(gain, second[old], third[old])]
-    if not pairs:
-        return None
+    pairs += [Roles(gain, None) for gain in gains]
 
-    # A node that is alone becomes a candidate, but must not log the phrase of a winner.
-    alone = next(node for node in nodes if node.number - 1 not in (old, successors[pairs[0].gain]))
-    won = {
-        gain: nodes[new].last_logged(escaped(gain), whole_line=True)
-        for gain, new in successors.items()
-    }
-    for node in alone.others:
-        if cluster.is_up(node.number):
-            cluster.kill(node.number)
+    # A node that is alone becomes a candidate. Neither it nor the old leader may claim to have won.
+    alone = next((n for n, log in enumerate(third) if pairs[0].gain not in log), old)
+    probe.kill(nodes[alone].others)
     await trio.sleep(failover_s)
-    last = _logged(alone)
-    found = (each._replace(term=term_in(won[each.gain])) for each in pairs if each.gain not in last)
+    since = "".join(_logged(nodes[n]).removeprefix(second[n]) for n in (old, alone))
+    found = (r._replace(term=term_in(lines[r.gain])) for r in pairs if r.gain not in since)
     return next(found, None)
-
-
-def _is_over(phrase: str, paused: str, resumed: str) -> bool:
-    """Return whether a node has not logged the phrase since it resumed."""
-    return phrase not in resumed[len(paused) :]
 
 
 def _logged(node: Node) -> str:

@@ -8,6 +8,8 @@ from typing import Final
 from gong.harness.first_test.command import Command
 from gong.harness.first_test.lessons import Lessons
 from gong.harness.first_test.literals import raw_string, string
+from gong.harness.first_test.patterns import pattern_of
+from gong.harness.first_test.probe import replies_of
 from gong.harness.first_test.requests import CLIENTS, Request, Requests
 
 _CLIENT: Final = """\
@@ -120,8 +122,8 @@ def complete_test(command: Command, nodes: int, requests: Requests, lessons: Les
 
 def _patterns(requests: Requests, lessons: Lessons) -> list[str]:
     patterns = {"WRITTEN": lessons.written, "FOUND": lessons.found, "ABSENT": lessons.absent}
-    if lessons.refused is not None:
-        patterns["REFUSED"] = lessons.refused
+    if lessons.refused:
+        patterns["REFUSED"] = pattern_of(replies_of(lessons.refused))
     if requests.delete:
         patterns["DELETED"] = lessons.deleted
     if requests.cas:
@@ -144,8 +146,8 @@ def _operations(requests: Requests, lessons: Lessons) -> Iterator[str]:
     group = 1 if re.compile(lessons.found).groups == 1 else "found.lastindex"
     lines = ["if found := re.fullmatch(FOUND, reply):", f"    return {prefix}found[{group}]"]
     lines += _if_matches("ABSENT", lessons.absent, "return None")
-    if lessons.refused is not None:
-        lines += _if_matches("REFUSED", lessons.refused, "raise OSError(reply)")
+    if lessons.refused:
+        lines += ["if re.fullmatch(REFUSED, reply):", "    raise OSError(reply)"]
     yield method("get", "key", requests.get, [*lines, _UNKNOWN])
     if requests.delete:
         yield method("delete", "key", requests.delete, expecting("DELETED"))

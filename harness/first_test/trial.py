@@ -31,9 +31,11 @@ from gong.harness.first_test.probe import (
     Exchange,
     Probe,
     TrialFailed,
+    keys_of,
     matching,
     new_key,
     replies_of,
+    with_values,
 )
 from gong.harness.first_test.refusals import provoke_refusals, reads_of_deposed
 from gong.harness.first_test.requests import CLIENTS, Requests
@@ -121,14 +123,7 @@ class Trial:
 
     async def _learn_refused(self, lessons: Lessons) -> None:
         async with self._new_cluster() as probe:
-            first = await probe.begin(ELECTION_S)
-            reads = await reads_of_deposed(probe, first, min(probe.failover_s, ELECTION_S))
-        # A server that has lost the key replies as for an absent one, which must stay a result.
-        absent = pattern_of(lessons.absent_replies) if lessons.absent_replies else None
-        proven = _pattern_for([each for each in reads if not matching(absent, [each])])
-        refused = matching(proven, lessons.misses)
-        lessons.misses = [each for each in lessons.misses if each not in refused]
-        lessons.refused = "|".join(filter(None, (lessons.refused, _pattern_for(refused)))) or None
+            _explain_misses(lessons, await reads_of_deposed(probe, await probe.begin(ELECTION_S)))
 
     async def _learn_length(self, lessons: Lessons) -> None:
         """Try long values. A run would do so too, but one that is too long may wedge its cluster."""
@@ -156,11 +151,7 @@ class Trial:
             first = await probe.begin(ELECTION_S)
             write = await probe.put(first.node, new_key())
             served = {"writes": write.served_by, "reads": first.served_by, None: None}
-            lessons.roles = await find_roles(
-                probe.cluster,
-                leader=served[lessons.leader_serves],
-                failover_s=min(probe.failover_s, ELECTION_S),
-            )
+            lessons.roles = await find_roles(probe, leader=served[lessons.leader_serves])
 
 
 async def _stores(probe: Probe, node: Node, size: int, lessons: Lessons) -> bool:
@@ -183,19 +174,19 @@ async def _stores(probe: Probe, node: Node, size: int, lessons: Lessons) -> bool
 async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     # An overwrite may have a reply of its own, such as one with the previous value.
     created = await _write_new_keys(probe)
-    first_reads = await _read_back(probe, created)
-    stored = {read.key for read in first_reads if read.has_value}
+    first_reads = await probe.read_back(probe.nodes, probe.may_be_ok(created))
+    stored = keys_of(with_values(first_reads))
     updated = [await probe.put(each.node, each.key) for each in created if each.key in stored]
-    reads = await _read_back(probe, updated)
-    found = [each for each in (*first_reads, *reads) if each.has_value]
+    reads = await probe.read_back(probe.nodes, probe.may_be_ok(updated))
+    found = with_values([*first_reads, *reads])
     values = {each.value for each in found}
     writes = [*created, *updated]
-    acknowledged = [each for each in writes if each.value in values and probe.may_be_ok(each)]
+    acknowledged = [each for each in probe.may_be_ok(writes) if each.value in values]
     probe.shown = [*_one_per_node(created), *_one_per_node(reads or first_reads)]
     if not any(each in acknowledged for each in updated):
         probe.require_alive()
         advice = _APPLIED_LATE if probe.was_late else _IGNORED
-        if not any(map(probe.may_be_ok, writes)):
+        if not probe.may_be_ok(writes):
             advice = "None was acknowledged, so the cluster may have lost its leader, or hung."
         elif not replies_of(reads or first_reads):
             advice = _STOPPED
@@ -225,9 +216,9 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     )
     if len(probe.nodes) > 1 and 1 in (len(writers), len(readers)):
         lessons.leader_serves = "writes" if len(writers) == 1 else "reads"
-    lessons.absent_replies = replies_of([*absent, *changes.reads_of_deleted])
-    _learn_absent(lessons, reads)
-    _learn_misses(lessons, reads, lost)
+    absent += changes.reads_of_deleted
+    _learn_absent(lessons, replies_of(absent), reads)
+    _learn_misses(lessons, reads, absent=absent, lost=lost)
     changes.teach(probe, lessons)
     if not refusals.has_one_from_a_server:
         lessons.notes.append(_NO_REFUSAL)
@@ -246,22 +237,6 @@ async def _write_new_keys(probe: Probe) -> list[Exchange]:
             if writes[-1].reply is None:  # a follower may let each write time out
                 break
     return writes
-
-
-async def _read_back(probe: Probe, writes: Sequence[Exchange]) -> list[Exchange]:
-    """Read each write from each node, and once more after a while if some are missing."""
-    reads: list[Exchange] = []
-    for pause_s in PAUSE_S, probe.replication_s:
-        await trio.sleep(pause_s)
-        reads = []
-        for node in probe.nodes:
-            for write in filter(probe.may_be_ok, writes):
-                reads.append(await probe.get(node, write.key, write.value))
-                if reads[-1].reply is None:
-                    break
-        if all(each.has_value for each in reads):
-            break
-    return reads
 
 
 def _require_shared_data(acknowledged: Sequence[Exchange], found: Sequence[Exchange]) -> None:
@@ -288,12 +263,12 @@ def _only_leader(probe: Probe, pattern: str, writers: Sequence[Node]) -> Node:
     return leaders[0]
 
 
-def _learn_absent(lessons: Lessons, reads: Sequence[Exchange]) -> None:
+def _learn_absent(lessons: Lessons, absent: Sequence[str], reads: Sequence[Exchange]) -> None:
     """Keep the replies for an absent key, unless a node shows that they can also be refusals.
 
     `reads` are those of keys that exist, in the whole cluster.
     """
-    absent, refusals = lessons.absent_replies, lessons.refusals
+    refusals = lessons.refusals
     if absent and not any(map(may_be_any_error, absent)):
         pattern = pattern_of(absent, refusals=replies_of([*reads, *refusals.reads]))
         stale, alone = matching(pattern, reads), matching(pattern, refusals.reads)
@@ -311,7 +286,13 @@ def _learn_absent(lessons: Lessons, reads: Sequence[Exchange]) -> None:
         )
 
 
-def _learn_misses(lessons: Lessons, reads: Sequence[Exchange], lost: Sequence[Exchange]) -> None:
+def _learn_misses(
+    lessons: Lessons,
+    reads: Sequence[Exchange],
+    *,
+    absent: Sequence[Exchange],
+    lost: Sequence[Exchange],
+) -> None:
     """Explain the reads that have not returned an existing value. `lost` has the refused writes."""
     misses = [each for each in reads if not each.has_value]
     if stale := matching(lessons.absent, misses):
@@ -326,13 +307,19 @@ def _learn_misses(lessons: Lessons, reads: Sequence[Exchange], lost: Sequence[Ex
             "A node did not reply to a read. Let followers refuse with a reply, because the test "
             "cannot pass with a silent node."
         )
+    # The reply for an absent key must never become a mere refusal, or a lost key would go unnoticed.
+    known = matching(lessons.absent or _pattern_for(absent), misses)
     # A run itself recognizes the refusals that its writes get too.
-    known = [*stale, *matching(lessons.found, misses), *matching(_pattern_for(lost), misses)]
-    others = [each for each in misses if each.reply is not None and each not in known]
-    proven = matching(_pattern_for(lessons.refusals.writes), others)
-    refused = [each for each in others if each in proven or is_refusal(each.reply or "")]
-    lessons.refused = _pattern_for(refused)
-    lessons.misses = [each for each in others if each not in refused]
+    known += [*matching(lessons.found, misses), *matching(_pattern_for(lost), misses)]
+    lessons.misses = [each for each in misses if each.reply is not None and each not in known]
+    redirects = [each for each in lessons.misses if is_refusal(str(each.reply))]
+    _explain_misses(lessons, [*lessons.refusals.writes, *redirects])
+
+
+def _explain_misses(lessons: Lessons, refusals: Sequence[Exchange]) -> None:
+    """Take a read for refused if it has the reply of a request that was certainly refused."""
+    lessons.refused += matching(_pattern_for(refusals), lessons.misses)
+    lessons.misses = [each for each in lessons.misses if each not in lessons.refused]
 
 
 def _about_miss(read: Exchange) -> str:

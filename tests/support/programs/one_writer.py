@@ -43,7 +43,7 @@ def campaign():
 
 def hold_elections():
     """Replace a silent leader, as long as a majority of the three nodes shows signs of life."""
-    role = None
+    role, was_whole = None, False
     while True:
         access(f"alive{OPTIONS.id}", str(time.monotonic()))
         alive = [n for n in "123" if time.monotonic() - float(access(f"alive{n}") or 0) < 1]
@@ -52,6 +52,10 @@ def hold_elections():
             print(f"n{OPTIONS.id} is starting a leader election", flush=True)  # noqa: T201
             if len(alive) > 1:
                 access("elected", OPTIONS.id)
+        was_whole |= len(alive) == 3
+        is_unstable = OPTIONS.style == "elects-in-turns" and was_whole and len(alive) == 2
+        if is_unstable and alive[int(2 * time.monotonic()) % 2] == OPTIONS.id:
+            access("elected", OPTIONS.id)
         new_role = "leader" if access("elected") == OPTIONS.id else "follower"
         if new_role != role:
             role = new_role

@@ -139,6 +139,12 @@ def test_the_roles_of_a_server_that_elects_are_learned_from_its_log(init, monkey
     assert run("--faults", "pause-leader", "--rate", "30", "--time-limit", "8")["leader_changes"]
 
 
+def test_a_server_that_elects_both_other_nodes_in_turns_shows_its_roles_too(init, monkeypatch):
+    monkeypatch.setattr(Probe, "candidacy_s", 3)
+    init("elects-in-turns", *HTTP)
+    assert 'r"is now leader|is now follower"' in Path("t.py").read_text()
+
+
 def test_a_server_that_elects_may_log_only_its_wins(init, monkeypatch):
     monkeypatch.setattr(Probe, "candidacy_s", 2)
     init("elects-tersely", *HTTP)
