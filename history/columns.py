@@ -251,7 +251,6 @@ class OperationsView(Sequence[Operation]):
     def __init__(self, columns: Columns) -> None:
         self.columns: Final = columns
         self._all: list[Operation] | None = None
-        self.other_reading: Sequence[Operation] | None = None
 
     def __len__(self) -> int:
         return len(self.columns)

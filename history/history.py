@@ -71,8 +71,6 @@ class History:
 
     `operations` may be a view of these columns.
     """
-    other_reading: "History | None" = field(default=None, compare=False, repr=False)
-    """The same operations with whole values, if these were split by keys without a declaration."""
     omitted: Omitted = field(default=Omitted(), compare=False)
     """What was ignored or skipped while the file was read."""
     has_issue_order: bool = field(default=True, compare=False)
@@ -83,6 +81,11 @@ class History:
     """Reads the fields that the file has for these operations and that gong otherwise ignores."""
     completions: CompletionReader | None = field(default=None, compare=False, repr=False)
     """Reads what the file's completion of an operation has, and the operation does not keep."""
+
+    @property
+    def other_reading(self) -> "History | None":
+        """The same history with whole values, if its operations were split by keys without a declaration."""
+        return getattr(self.operations, "other_reading", None)
 
     @property
     def doubts(self) -> list[ReadingDoubt]:

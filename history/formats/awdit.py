@@ -5,6 +5,7 @@ initial value, so the file has a write for every value that it reads.
 """
 
 import re
+from collections.abc import Iterator
 from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
@@ -12,12 +13,14 @@ from gong.history.formats.logs import parsed_lines
 from gong.history.formats.sessions import SessionTransaction, history_of_sessions
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History
-from gong.history.schema.fields import Record
 from gong.history.schema.header import Records
 
 NAME: Final = "awdit"
 
-_MICRO_OPERATION: Final = re.compile(r"([rw])[ \t]+([0-9]{1,20})[ \t]+([0-9]{1,20})")
+_MICRO_OPERATION: Final = re.compile(r"([rw])[ \t]+0*([0-9]{1,20})[ \t]+0*([0-9]{1,20})")
+
+_Line = tuple[re.Match[str], int, int]
+"""A micro-operation, and the numbers of its session and its transaction."""
 
 
 def recognises(head: str) -> bool:
@@ -27,24 +30,30 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read a whole file."""
-    transactions: dict[int, SessionTransaction] = {}
     warnings: list[str] = []
-    for line, r in records(decoded(read_rest(file, source), source), source, warnings):
-        new = SessionTransaction(line, r["session"], [])
-        part = f'["{r["f"]}",{r["key"]},{r["value"]}]'
-        transactions.setdefault(r["transaction"], new).parts.append(part.encode())
+    lines = _lines(decoded(read_rest(file, source), source), source, warnings)
+    transactions: dict[int, SessionTransaction] = {}
+    for line, (micro, session, number) in lines:
+        if number not in transactions:
+            transactions[number] = SessionTransaction(line, session, [])
+        transactions[number].parts.append(f'["{micro[1]}",{micro[2]},{micro[3]}]'.encode())
     return history_of_sessions(transactions.values(), NAME, source, warnings)
 
 
 def records(text: str, source: str | None, warnings: list[str]) -> Records:
     """Yield each micro-operation, with the numbers of its session and its transaction."""
+    for line, (micro, session, transaction) in _lines(text, source, warnings):
+        place = {"session": session, "transaction": transaction}
+        yield line, {"f": micro[1], "key": int(micro[2]), "value": int(micro[3]), **place}
+
+
+def _lines(text: str, source: str | None, warnings: list[str]) -> Iterator[tuple[int, _Line]]:
     session = transaction = 0
 
-    def parse(words: str) -> Record | None:
+    def parse(words: str) -> _Line | None:
         nonlocal session, transaction
         if micro := _MICRO_OPERATION.fullmatch(words := words.strip()):
-            place = {"session": session, "transaction": transaction}
-            return {"f": micro[1], "key": int(micro[2]), "value": int(micro[3]), **place}
+            return micro, session, transaction
         if set(words) in ({"-"}, {"="}):
             session, transaction = session + words.startswith("="), transaction + 1
         elif words:

@@ -77,10 +77,10 @@ _Located = tuple[tuple[int, int], Any]
 
 def read_one(text: str, *, doubles: bool = False) -> Any:  # noqa: ANN401
     """Return the only value of `text`."""
-    values = [value for _, value in read_all(text, doubles=doubles)]
+    values = [*_Reader(text, doubles=doubles).read(unwrap=False)]
     if len(values) != 1:
         raise HistoryError(f"expected one EDN value, found {len(values)}")
-    return values[0]
+    return values[0][1]
 
 
 def read_all(

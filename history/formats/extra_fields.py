@@ -29,8 +29,9 @@ from gong.history.positions import column_of
 from gong.history.python_calls import FIELD as PYCALL
 from gong.history.schema import fields
 from gong.history.schema.fields import Record, plain
-from gong.history.schema.header import Records
-from gong.history.schema.keyed import has_keys, split
+from gong.history.schema.header import Records, is_header
+from gong.history.schema.keyed import has_keys
+from gong.history.schema.readings import split
 from gong.history.values import shown
 
 if TYPE_CHECKING:
@@ -348,8 +349,7 @@ class _Keys:
     def take(self, records: _Raw) -> Iterator[tuple[int, Any]]:
         """Yield the records without the fields that a reader would refuse as a possible key."""
         for line, record in records:
-            is_header = isinstance(record, dict) and "history" in record and "type" not in record
-            if not isinstance(record, dict) or is_header:
+            if not isinstance(record, dict) or is_header(record):
                 yield line, record
                 continue
             self._values[place_of(line)] = [record.get(self._prefix + name) for name in self._names]
@@ -394,9 +394,7 @@ class _Keys:
                 f"pass --key-fields {shlex.quote(','.join(['key', *self._names]))}"
             )
         operations = [structs.replace(o, key=self._key(o)) for o in history.operations]
-        return replace(
-            history, operations=operations, columns=None, warnings=warnings, other_reading=None
-        )
+        return replace(history, operations=operations, columns=None, warnings=warnings)
 
     def _key(self, operation: Operation) -> Any:  # noqa: ANN401 - any JSON value
         assert operation.line is not None

@@ -15,7 +15,7 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.history.columns import Columns, OperationsView
+from gong.history.columns import NULL, Columns, OperationsView
 from gong.history.errors import NilAfterWrite
 from gong.history.event import KINDS, Event, Fail, Info, Invocation, Ok, Value
 from gong.history.formats import edn
@@ -155,9 +155,6 @@ def as_in_knossos(history: History, *, may_have_floats: bool = True) -> History:
 
     Unless `may_have_floats` is false, all values are searched for numbers such as 1 and 1.0.
     """
-    if history.other_reading is not None:
-        other = as_in_knossos(history.other_reading, may_have_floats=False)
-        history = dataclasses.replace(history, other_reading=other)
     operations, columns = history.operations, history.columns
     count, line, nil_reads = 0, None, []
     if is_nil_unknown(history):
@@ -171,6 +168,7 @@ def as_in_knossos(history: History, *, may_have_floats: bool = True) -> History:
             columns = Columns(columns.native)  # the old wrapper may have cached stale ranks
             operations = OperationsView(columns)
         nil_reads = [*compress(range(len(recorded)), map(ne, recorded, _outcomes(operations)))]
+        operations, columns = _with_absences(operations, columns)
     warnings = list(history.warnings)
     if count:
         warnings.append(NilAfterWrite(_nil_after_write(count, line)))
@@ -179,6 +177,38 @@ def as_in_knossos(history: History, *, may_have_floats: bool = True) -> History:
     return dataclasses.replace(
         history, operations=operations, warnings=warnings, columns=columns, nil_reads=nil_reads
     )
+
+
+def _with_absences(
+    operations: Sequence[Operation], columns: Columns | None
+) -> tuple[Sequence[Operation], Columns | None]:
+    """Give a read the result null if it has Maelstrom's error 20, as `gong maelstrom test` does."""
+    if columns is None:
+        return [
+            replace(o, outcome=Outcome.OK, error=None)
+            if o.outcome is Outcome.FAILED
+            and o.f == "read"
+            and o.value is None
+            and _is_absence(o.error)
+            else o
+            for o in operations
+        ], None
+    native, failed = columns.native, (["read"], Outcome.FAILED)
+    if native.error is None:
+        return operations, columns
+    errors = [w for w in columns.words(native.error, *failed) if _is_absence(columns.value(w))]
+    reads = columns.find(errors, native.error, *failed)
+    reads = [at for at in reads if columns.value(native.value[at]) is None]
+    revised = Columns(native.revised(native.names, reads))
+    assert revised.native.error is not None
+    for at in reads:
+        revised.native.error[at] = NULL
+    return OperationsView(revised), revised
+
+
+def _is_absence(error: Value) -> bool:
+    """Maelstrom writes the name of the error, which its protocol defines, and then the node's text."""
+    return isinstance(error, list) and error[:1] == [":key-does-not-exist"]
 
 
 def _outcomes(operations: Sequence[Operation]) -> Sequence[object]:

@@ -13,7 +13,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
@@ -38,8 +38,9 @@ from gong.history.schema.fields import (
     plain,
 )
 from gong.history.schema.header import DEADLINE, DECLARED
-from gong.history.schema.keyed import has_keys, split
+from gong.history.schema.keyed import has_keys
 from gong.history.schema.ordering import rejoined
+from gong.history.schema.readings import split
 from gong.history.schema.unknown_fields import IgnoredFields
 from gong.history.unpairing import events_of
 
@@ -86,7 +87,7 @@ def read(
     keyed: bool | None = None,
     through: _Filter | None = None,
 ) -> History:
-    """Read and pair a whole file; `keyed` as in `gong.history.schema.keyed.split`.
+    """Read and pair a whole file; `keyed` as in `gong.history.schema.readings.split`.
 
     `through` may change the maps before they are interpreted.
     """
@@ -98,10 +99,10 @@ def read(
         if start is not None:
             file.seek(start)
         history = _read(file, source, unread, through or iter)
-    history = split(history, keyed)
+    history = split(history, keyed, partial(jepsen.as_in_knossos, may_have_floats=not is_native))
     if not has_keys(history):
         history = replace(history, warnings=[*history.warnings, *unread.keys(source)])
-    return jepsen.as_in_knossos(history, may_have_floats=not is_native)
+    return history
 
 
 def _read_natively(file: BinaryIO, source: str | None, unread: IgnoredFields) -> History | None:
@@ -271,12 +272,6 @@ def _events(
     for line, found in maps:
         if not isinstance(found, dict):
             raise HistoryError("expected a map with :process, :type and :f", line, source)
-        if ":valid?" in found:
-            raise HistoryError(
-                "this is Jepsen's results file; pass history.edn from the same folder instead",
-                line,
-                source,
-            )
         fields = found if ":type" in found else _unqualified(found)
         kind = jepsen.kind(fields.get(":type"))
         if kind is None:

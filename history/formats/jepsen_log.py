@@ -22,13 +22,13 @@ from typing import Any, BinaryIO, Final
 from msgspec import UNSET
 
 from gong.history.errors import HistoryError
-from gong.history.event import Event, Fail, Info, Invocation, Ok
+from gong.history.event import KINDS, Event, Invocation, Ok
 from gong.history.formats import edn, jepsen
 from gong.history.formats.logs import parsed_lines
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
 from gong.history.schema.header import Records
-from gong.history.schema.keyed import split
+from gong.history.schema.readings import split
 
 NAME: Final = "jepsen-log"
 
@@ -44,17 +44,23 @@ _MESSAGE: Final = re.compile(rf"(?:{_OLDEST}|{_LATER}|{_TODAY})(?:\[\s*\d+\s*\]\
 _OF_2014: Final = re.compile(r"^[ \t]*+INFO\s+jepsen\.util\s+-\s", re.MULTILINE)
 
 _TYPES: Final = ":invoke|:ok|:fail|:info"
-_BEGIN: Final = re.compile(r"(?::[\w-]+|\d+)\s+:")
+_BEGIN: Final = re.compile(r"(?::([\w-]+)|(\d+))\s+(?=:)")
 """The beginning of an event. No other Jepsen log message begins like this."""
-_EVENT: Final = re.compile(rf"(:[\w-]+|\d{{1,18}})\s+({_TYPES})\s+:([^\s,;]+)(?:\s+(.*))?")
-_NOTE: Final = re.compile(rf"(:[\w-]+)\s+({_TYPES})\s+([^\s:].*)")
-"""An event of the nemesis whose `:f` is not a keyword; composed nemeses write `[:db :kill]`."""
+_EVENT: Final = re.compile(rf"({_TYPES})\s+:([^\s,;]+)(?:\s+(.*))?")
+"""The columns after the process."""
+_NOTE: Final = re.compile(rf"({_TYPES})\s+([^\s:].*)")
+"""Those of a nemesis whose `:f` is not a keyword; composed nemeses write `[:db :kill]`."""
+_DIGITS_MAX: Final = 18
+_EXPECTED: Final = "expected PROCESS :TYPE :OPERATION VALUE in columns"
 _RECOGNISED: Final = re.compile(
     rf"^[ \t]*+(?:INFO\s+jepsen\.util\s+-\s|{_LATER}|{_TODAY}|\[?(?::nemesis|\d+)[ \t]+"
     rf"(?:{_TYPES})"
     r'[ \t]+[:\[("{#])',
     re.MULTILINE,
 )
+
+_Parts = tuple[type[Event], str | None, Any, Any]
+"""The class of an event, its operation, its value and its error."""
 
 
 def recognises(head: str) -> bool:
@@ -63,7 +69,7 @@ def recognises(head: str) -> bool:
 
 
 def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None) -> History:
-    """Read and pair a whole file; `keyed` as in `gong.history.schema.keyed.split`."""
+    """Read and pair a whole file; `keyed` as in `gong.history.schema.readings.split`."""
     text = decoded(read_rest(file, source), source)
     warnings: list[str] = []
     lines = _Lines(text)
@@ -76,8 +82,9 @@ def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None
         warnings.append(
             "the log contains no operations; history.edn in the same folder has all of them"
         )
-    history = split(history, keyed)
-    return history if lines.is_oldest else jepsen.as_in_knossos(history)
+    if lines.is_oldest:
+        return split(history, keyed)
+    return split(history, keyed, partial(jepsen.as_in_knossos, may_have_floats=lines.has_floats))
 
 
 def records(text: str, source: str | None, warnings: list[str]) -> Records:
@@ -99,64 +106,72 @@ class _Lines:
         self.is_oldest: Final = _OF_2014.search(text) is not None
         self._is_log = any(_MESSAGE.match(line.lstrip()) for line in text.split("\n"))
         self._text = text
-        self._spelling = ""
-        """The column with the value of the latest event."""
+        self._spellings: dict[str, int] = {}
+        """The text of each value that is checked, with the first line that has it."""
+        self._line = 0
         self._has_error = False
         """Whether the latest event has an error, which may continue on the next lines."""
-        self._value_of = cache(partial(edn.read_one, doubles=True))  # a register's values repeat
+        # The lines of a register's history repeat, apart from their prefixes and processes.
+        self._value_of = cache(partial(edn.read_one, doubles=True))
+        self._parts_of = cache(self._parts)
+
+    @property
+    def has_floats(self) -> bool:
+        """Whether a value so far may contain a float."""
+        return re.search(r"\d[.eEM]", " ".join(self._spellings)) is not None
 
     def events(self, source: str | None, warnings: list[str]) -> Iterator[tuple[int, Event]]:
         """Yield each event with its line."""
-        spellings: dict[str, int] = {}
-        for line, event in parsed_lines(self._text, self._event_in, source, warnings):
-            if isinstance(event, Invocation | Ok) and isinstance(event.process, int):
-                spellings.setdefault(self._spelling, line)
-            yield line, event
-        edn.reject_look_alikes(spellings, source)
+        yield from parsed_lines(self._text, self._event_in, source, warnings)
+        edn.reject_look_alikes(self._spellings, source)
 
     def _event_in(self, words: str) -> Event | None:
+        self._line += 1
         columns = self._columns(words.rstrip())
-        if columns is None and (self._is_log or self._has_error or not words.strip()):
-            return None
-        event = self._event(columns or words)
-        self._has_error = event.error is not None
-        return event
+        if (begin := _BEGIN.match(columns)) is None:
+            if self._is_log or self._has_error or not words.strip():
+                return None
+            raise HistoryError(_EXPECTED)
+        name, number = begin.groups()
+        if number and len(number) > _DIGITS_MAX:
+            raise HistoryError(_EXPECTED)
+        make, f, value, error = self._parts_of(columns[begin.end() :], name)
+        self._has_error = error is not None
+        return make(process=name or int(number), f=f, value=value, error=error)
 
-    def _columns(self, words: str) -> str | None:
-        """Return the event on a line without the log prefix, or `None` if the line has none."""
+    def _columns(self, words: str) -> str:
+        """Return a line without its log prefix. In a log, a line without one has no event."""
         # Other indented lines continue an error or a message.
         if words[:1].isspace() and _RECOGNISED.match(words):
             words = words.lstrip()
-        message = _MESSAGE.match(words)
-        if message is None and self._is_log:
-            return None
-        columns = words[message.end() :] if message else words
-        if columns.startswith("[") and columns.endswith("]") and message is None:
-            columns = columns[1:-1].strip()
-        return columns if _BEGIN.match(columns) else None
+        if self._is_log:
+            message = _MESSAGE.match(words)
+            return words[message.end() :] if message else ""
+        return words[1:-1].strip() if words.startswith("[") and words.endswith("]") else words
 
-    def _event(self, columns: str) -> Event:
-        found = _EVENT.fullmatch(columns)
-        if found is not None:
-            process, word, f, rest = found.groups()
-        elif (note := _NOTE.fullmatch(columns)) is not None:
-            process, word, rest = note.groups()
+    def _parts(self, columns: str, name: str | None) -> _Parts:
+        """Parse the columns after the process. Only that of an annotation has a `name`."""
+        if found := _EVENT.fullmatch(columns):
+            word, f, rest = found.groups()
+        elif name and (note := _NOTE.fullmatch(columns)):
+            word, rest = note.groups()
             spelling, rest = _first_column(rest)
             f = jepsen.label(self._noted(spelling))
         else:
-            raise HistoryError("expected PROCESS :TYPE :OPERATION VALUE in columns")
-        make = jepsen.kind(word)
-        assert make is not None
-        is_annotation = process.startswith(":")
-        has_error = make in (Fail, Info)
-        value, error = self._value_and_error(
-            rest or "nil", has_error=has_error, is_annotation=is_annotation
-        )
-        if self.is_oldest and has_error and not is_annotation and _is_keyword(value):
-            value, error = UNSET, jepsen.error(value)
-        return make(
-            process=process[1:] if is_annotation else int(process), f=f, value=value, error=error
-        )
+            raise HistoryError(_EXPECTED)
+        make = KINDS[word[1:]]
+        spelling, tab, after = (rest or "nil").partition("\t")
+        error = jepsen.error(after.strip()) if tab else None
+        if name:
+            return make, f, self._noted(spelling), error or None
+        if make in (Invocation, Ok):
+            value = self._value_of(spelling)
+            self._spellings.setdefault(spelling, self._line)
+            return make, f, value, error
+        value, error = (self._value_of(spelling), error) if tab else _value_and_error(spelling)
+        if self.is_oldest and _is_keyword(value):
+            return make, f, UNSET, jepsen.error(value)
+        return make, f, value, error
 
     def _noted(self, value: str) -> Any:  # noqa: ANN401
         """Parse an annotation's value. It is never checked, so invalid EDN is kept as a string."""
@@ -165,22 +180,15 @@ class _Lines:
         except HistoryError:
             return value
 
-    def _value_and_error(
-        self, rest: str, *, has_error: bool, is_annotation: bool
-    ) -> tuple[Any, Any]:
-        """Parse the last two columns. The error is free-form, so it need not be valid EDN."""
-        value, tab, error = rest.partition("\t")
-        self._spelling = value
-        if is_annotation:
-            return self._noted(value), jepsen.error(error.strip()) or None
-        if tab or not has_error:
-            return self._value_of(value), jepsen.error(error.strip()) if tab else None
-        values = edn.read_all(rest, doubles=True)
-        _, first = next(values)
-        try:
-            return first, next((jepsen.error(value) for _, value in values), None)
-        except HistoryError:
-            return first, rest
+
+def _value_and_error(columns: str) -> tuple[Any, Any]:
+    """Parse two columns that no tab separates. The error is free-form, so it need not be valid EDN."""
+    values = edn.read_all(columns, doubles=True)
+    _, first = next(values)
+    try:
+        return first, next((jepsen.error(value) for _, value in values), None)
+    except HistoryError:
+        return first, columns
 
 
 def _first_column(columns: str) -> tuple[str, str]:

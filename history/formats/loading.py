@@ -13,8 +13,7 @@ from gong.history.files.opening import Source, is_cbor, name_of, opened
 from gong.history.formats import completions, extra_fields
 from gong.history.formats.detect import AUTO, CBOR, FORMAT_NAMES, format_of, module_of, unrecognised
 from gong.history.history import History
-from gong.history.schema.keyed import split
-from gong.history.schema.readings import linked
+from gong.history.schema.readings import linked, marked, split
 
 if TYPE_CHECKING:
     from gong.history.schema.mapping import FieldMap
@@ -66,14 +65,14 @@ def load(
 
         merged = merge_histories(parts)
         if all(others := [part.other_reading for part in parts]):
-            merged = replace(merged, other_reading=merge_histories([*filter(None, others)]))
+            merged = linked(merged, merge_histories([*filter(None, others)]))
         return replace(
-            linked(merged),
+            marked(merged),
             key_fields=key_fields,
             extra_fields=extra_fields.of_several(parts, merged.header[FILES]),
             completions=completions.of_several(parts, merged.header[FILES]),
         )
-    return linked(parts[0])
+    return marked(parts[0])
 
 
 def _mapping(fields: Mapping[str, str] | None, *, files: int) -> "FieldMap | None":

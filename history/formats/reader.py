@@ -26,8 +26,8 @@ from gong.history.marks import FLAGS
 from gong.history.operation import Operation
 from gong.history.positions import NO_LINE, Position
 from gong.history.schema.fields import OURS, Record
-from gong.history.schema.keyed import split
 from gong.history.schema.mapping import rename_after_timeout
+from gong.history.schema.readings import split
 from gong.history.schema.rules import word_of
 
 NAME: Final = "reader"

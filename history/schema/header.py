@@ -27,6 +27,11 @@ def facts_in(header: Mapping[str, Any]) -> dict[str, Any]:
     return {name: header[name] for name in (DEADLINE, DECLARED) if name in header}
 
 
+def is_header(record: Mapping[str, Any]) -> bool:
+    """Return whether a record describes its file, and is neither an event nor an operation."""
+    return "history" in record and "type" not in record
+
+
 def take_header(
     records: Records, *, source: str | None
 ) -> tuple[Record, Iterator[tuple[int, Record]]]:
@@ -36,7 +41,7 @@ def take_header(
     if first is None:
         return {}, records
     line, header = first
-    if "history" not in header or "type" in header:
+    if not is_header(header):
         return {}, chain([first], records)
     version = header["history"]
     if version != VERSION or isinstance(version, bool):

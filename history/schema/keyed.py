@@ -2,8 +2,7 @@
 
 Jepsen's independent keys wrap the value of every operation. A read is invoked with `[3 nil]` and
 returns `[3 7]`; a cas is invoked with `[3 [7 8]]`, or with `[3 7 8]` by other tools. No field
-declares this, and the same values may be the two arguments of a method. So a history that can be read
-in both ways is split, and keeps the whole values as its `other_reading`; see `readings`.
+declares this, and the same values may be the two arguments of a method, so `readings` decides.
 """
 
 from collections.abc import Iterator
@@ -27,15 +26,6 @@ _WRITES: Final = frozenset(
 )
 """Operations for which `[3 nil]` may be an ordinary value."""
 
-SPLIT: Final = (
-    "values are read as [key value] pairs, the way Jepsen writes independent keys, and each key "
-    "is checked as a separate object; pass --no-keyed to read them as values of one object"
-)
-_MAY_BE_KEYED: Final = (
-    "values may be [key value] pairs, but {why}, so they are checked as values of one object; "
-    "pass --keyed if each key is a separate object, or --no-keyed if not"
-)
-
 
 class _Parts(NamedTuple):
     """The parts of an operation that the detection examines."""
@@ -47,32 +37,6 @@ class _Parts(NamedTuple):
     output: Any
     """`None` unless the operation is OK."""
     line: int | None
-
-
-def split(history: History, keyed: bool | None) -> History:
-    """Give each operation the key from its values, if the values are `[key value]` pairs.
-
-    `keyed` is the user's choice. If it is `None`, pairs are detected, and a warning says so.
-
-    Raises:
-        HistoryError: `keyed` is true, but some value is not a pair.
-    """
-    if keyed is False:
-        return history
-    if keyed:
-        return _split(history)
-    if history.columns is None and any(operation.pycall for operation in history.operations):
-        return history  # `gong.record` has written these, and a pair is an argument
-    found = _are_pairs(history)
-    if found is False:
-        return history
-    if found is True:
-        try:
-            warnings = [*history.warnings, SPLIT]
-            return replace(_split(history), warnings=warnings, other_reading=history)
-        except HistoryError as why:
-            found = f"the value in {place(why.line)} is not"
-    return replace(history, warnings=[*history.warnings, _MAY_BE_KEYED.format(why=found)])
 
 
 def has_keys(history: History) -> bool:
@@ -93,7 +57,7 @@ def _first_parts(history: History) -> Iterator[_Parts]:
     return islice(_parts_of_all(history), LOOKED_AT)
 
 
-def _are_pairs(history: History) -> bool | str:
+def are_pairs(history: History) -> bool | str:
     """Return whether values are `[key value]` pairs or, if that is uncertain, the reason why."""
     is_asked_by_key = is_written = False
     against = read = None
@@ -180,7 +144,8 @@ def _parts_of_all(history: History) -> Iterator[_Parts]:
         yield _Parts(names[f], value(key), value(asked), value(told) if is_ok else None, line)
 
 
-def _split(history: History) -> History:
+def by_key(history: History) -> History:
+    """Give each operation the key from its values. Raises HistoryError if one is not a pair."""
     if history.columns is not None:
         native = history.columns.native.split_keys()
         if native is not None:

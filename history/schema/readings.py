@@ -1,21 +1,33 @@
-"""Keep both readings of a history that `keyed` has split on its own, until a model decides.
+"""Decide whether a history has keys, and keep both readings until a model ends the doubt.
 
-Only this module knows where the other reading is. A history has it in `other_reading`. Callers also
-check bare operations, so those lead back to it: their sequence has the whole values, and a copy of
-the sequence is recognised by the class of its items. `settled` takes any of these, and ends the doubt.
+Only the sequence of the split operations stores the other reading, so a history and its bare operations
+are the same case. A copy of that sequence has lost it. If the results do not confirm the keys, the class of
+each operation therefore says that its key may be an argument.
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from copy import copy
 from dataclasses import replace
 from itertools import chain, islice
-from typing import Any, TypeVar, cast
+from typing import Any, Final, TypeVar, cast
 
 from msgspec import structs
 
-from gong.history.columns import Columns, OperationsView
+from gong.history.columns import OperationsView
+from gong.history.errors import HistoryError
 from gong.history.history import History
 from gong.history.operation import Operation
-from gong.history.schema.keyed import SPLIT, repeats_keys
+from gong.history.positions import place
+from gong.history.schema.keyed import are_pairs, by_key, repeats_keys
+
+_SPLIT: Final = (
+    "values are read as [key value] pairs, the way Jepsen writes independent keys, and each key "
+    "is checked as a separate object; pass --no-keyed to read them as values of one object"
+)
+_MAY_BE_KEYED: Final = (
+    "values may be [key value] pairs, but {why}, so they are checked as values of one object; "
+    "pass --keyed if each key is a separate object, or --no-keyed if not"
+)
 
 _Given = TypeVar("_Given")
 
@@ -23,21 +35,50 @@ Choice = Callable[[History, History], bool | None]
 """It gets the whole and the split reading. It returns whether the values have keys, or None if both fit."""
 
 
-def linked(history: History) -> History:
-    """Attach the other reading to the operations too, because a caller may check or copy them."""
-    if history.other_reading is None:
-        return history
-    cls = Operation if repeats_keys(history.other_reading) else _UnconfirmedOperation
-    operations: OperationsView | _Operations
-    if isinstance(history.operations, OperationsView):
-        history.operations.columns.operation_class = cls
-        operations = OperationsView(history.operations.columns)
-    elif cls is Operation:
-        operations = _Operations(history.operations)
+def split(
+    history: History, keyed: bool | None, finish: Callable[[History], History] = lambda same: same
+) -> History:
+    """Give each operation the key from its values, if the values are `[key value]` pairs.
+
+    `keyed` is the user's choice. If it is `None`, pairs are detected, and a note says so. `finish`
+    applies the rules of a format that depend on the keys to each reading.
+
+    Raises:
+        HistoryError: `keyed` is true, but some value is not a pair.
+    """
+    if keyed is not None:
+        return finish(by_key(history) if keyed else history)
+    # `gong.record` writes `pycall`, and then a pair is an argument.
+    has_calls = history.columns is None and any(each.pycall for each in history.operations)
+    found = not has_calls and are_pairs(history)
+    if found is True:
+        try:
+            guess = replace(by_key(history), warnings=[*history.warnings, _SPLIT])
+        except HistoryError as why:
+            found = f"the value in {place(why.line)} is not"
+        else:
+            return linked(finish(guess), finish(history))
+    notes = [_MAY_BE_KEYED.format(why=found)] if found else []
+    return finish(replace(history, warnings=[*history.warnings, *notes]))
+
+
+def linked(history: History, whole: History | None, cls: type[Operation] = Operation) -> History:
+    """Return the history with this other reading, and with operations of this class."""
+    operations, columns = history.operations, history.columns
+    new: _View | _List
+    if isinstance(operations, OperationsView):
+        columns = copy(operations.columns)
+        columns.operation_class = cls
+        new = _View(columns)
     else:
-        operations = _Operations(_as(cls, each) for each in history.operations)
-    operations.other_reading = history.other_reading.operations
-    return replace(history, operations=operations)
+        new = _List(each if type(each) is cls else _as(cls, each) for each in operations)
+    new.other_reading = whole
+    return replace(history, operations=new, columns=columns)
+
+
+def marked(history: History) -> History:
+    """Let copies of the operations keep their doubt. Do this last, as native code takes only plain ones."""
+    return linked(history, history.other_reading, _Unconfirmed) if _is_open(history) else history
 
 
 def settled(given: _Given, choose: Choice) -> _Given:
@@ -46,56 +87,43 @@ def settled(given: _Given, choose: Choice) -> _Given:
         # Any other iterator is left to the check, which reads it within the limits of its budget.
         first = list(islice(given, 1))
         rest = chain(first, given)
-        given = cast("_Given", rest if _of_operations(first) is None else list(rest))
+        given = cast("_Given", list(rest) if _are_marked(first) else rest)
     if isinstance(given, History):
         return cast("_Given", _settled(given, choose))
-    if not isinstance(given, Sequence) or (loaded := _of_operations(given)) is None:
+    if not isinstance(given, Sequence):
         return given
-    history = _settled(loaded, choose)
+    history = _settled(History(operations=given), choose)
     return cast("_Given", history if history.other_reading else history.operations)
 
 
 def _settled(history: History, choose: Choice) -> History:
-    whole = history.other_reading
-    if whole is not None and len(whole.operations) != len(history.operations):
-        selection = _of_operations(history.operations)  # the caller has selected some of them
-        whole = selection and selection.other_reading
-        history = replace(history, other_reading=whole)
-    if whole is None:
+    if history.other_reading is None and _are_marked(history.operations):
+        pairs = [_as(Operation, o, key=None, value=[o.key, o.value]) for o in history.operations]
+        history = linked(history, History(operations=pairs), _Unconfirmed)
+    if history.other_reading is None:
         return history
-    is_keyed = choose(whole, history)
-    if is_keyed is None and not repeats_keys(whole):
+    is_keyed = choose(history.other_reading, history)
+    if is_keyed is None and _is_open(history):
         return history
-    return unsplit(history) if is_keyed is False else _confirmed(history)
+    return unsplit(history) if is_keyed is False else linked(history, None)
 
 
-def _of_operations(operations: Sequence[Operation]) -> History | None:
-    """Return a history for a copy of loaded operations, or None if their keys are not in doubt."""
-    whole = getattr(operations, "other_reading", None)
-    if whole is not None:
-        return History(operations=operations, other_reading=History(operations=whole))
-    if not operations or not all(type(each) is _UnconfirmedOperation for each in operations):
-        return None
-    whole = [_as(Operation, each, key=None, value=[each.key, each.value]) for each in operations]
-    return History(operations=operations, other_reading=History(operations=whole))
+def _are_marked(operations: Sequence[object]) -> bool:
+    if isinstance(operations, OperationsView):  # to create an operation, it would rank them all
+        return operations.columns.operation_class is _Unconfirmed
+    return bool(operations) and all(
+        type(operations[n]) is _Unconfirmed for n in range(len(operations))
+    )
 
 
-def _confirmed(history: History) -> History:
-    """Drop the other reading. The operations become plain, because native code takes only those."""
-    operations, columns = history.operations, history.columns
-    if operations and type(operations[0]) is _UnconfirmedOperation:
-        if isinstance(operations, OperationsView):
-            columns = Columns(operations.columns.native)
-            operations = OperationsView(columns)
-        else:
-            operations = [_as(Operation, each) for each in operations]
-    return replace(history, operations=operations, columns=columns, other_reading=None)
+def _is_open(history: History) -> bool:
+    """Whether only a model can confirm the split."""
+    return history.other_reading is not None and not repeats_keys(history.other_reading)
 
 
 def for_any_model(history: History) -> History:
     """Undo a split that only a model could confirm, so that a saved copy keeps both readings."""
-    whole = history.other_reading
-    return history if whole is None or repeats_keys(whole) else unsplit(history)
+    return unsplit(history) if _is_open(history) else history
 
 
 def unsplit(history: History) -> History:
@@ -107,16 +135,19 @@ def unsplit(history: History) -> History:
         operations=whole.operations,
         columns=whole.columns,
         nil_reads=whole.nil_reads,
-        warnings=[one for one in history.warnings if not one.endswith(SPLIT)],
-        other_reading=None,
+        warnings=[one for one in history.warnings if not one.endswith(_SPLIT)],
     )
 
 
-class _Operations(list[Operation]):
-    other_reading: Sequence[Operation] | None = None
+class _View(OperationsView):
+    other_reading: History | None = None
 
 
-class _UnconfirmedOperation(Operation, frozen=True):
+class _List(list[Operation]):
+    other_reading: History | None = None
+
+
+class _Unconfirmed(Operation, frozen=True):
     """An operation whose key may be its first argument. It equals the plain operation."""
 
     def __eq__(self, other: object) -> bool:

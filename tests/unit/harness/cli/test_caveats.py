@@ -152,6 +152,18 @@ def test_a_key_that_is_missing_after_a_write_is_undecided(gong, tmp_path):
     assert (code, '--known-failure "not found"' in out) == (2, True)
 
 
+@pytest.mark.parametrize("number", ["1", "1.5"], ids=["native reader", "Python reader"])
+@pytest.mark.parametrize("is_late", [False, True])
+def test_the_error_of_maelstrom_for_an_absent_key_is_a_result(gong, tmp_path, number, is_late):
+    absent = done("read", "[0 nil]", '[0 nil], :error [:key-does-not-exist "no key"]', "fail")
+    calls = [done("write", f"[0 {number}]"), done("read", "[0 nil]", f"[0 {number}]")]
+    run = save(tmp_path, "lin-kv", *([*calls, absent] if is_late else [absent, *calls]))
+    assert gong("convert", run, tmp_path / "copy.jsonl")[0] == 0
+    for history in run, tmp_path / "copy.jsonl":
+        code, out, err = gong("check", history)
+        assert (code, "3 ok" in out, "error" in err) == (is_late, True, False)
+
+
 def test_the_unset_argument_of_a_read_is_no_key(gong, tmp_path):
     run = save(tmp_path, "w", done("write", 1), done("write", 2), done("read", 0, 1), name="plain")
     code, _, err = gong("check", run)
