@@ -60,12 +60,14 @@ class Layout:
         self._used: set[_Path] = set()
 
     def examples(self) -> list[Record]:
-        """Return the first record of each operation, type and shape."""
+        """Return a record of each operation, type and shape. The fullest shows best what a code means."""
         by_code: dict[object, int] = {}
         by_shape: dict[object, int] = {}
+        fullness = [sum(bool(value) for _, value in _leaves(record)) for record in self._records]
         for number, record in enumerate(self._records):
             leaves = {path: value for path, value in _leaves(record) if value is not None}
-            by_code.setdefault(repr([leaves.get(p or ()) for p in (self._f, self._type)]), number)
+            code = repr([leaves.get(p or ()) for p in (self._f, self._type)])
+            by_code[code] = max(by_code.get(code, number), number, key=fullness.__getitem__)
             by_shape.setdefault(tuple(leaves), number)
         numbers = [*dict.fromkeys((*by_code.values(), *by_shape.values()))][:_EXAMPLES_MAX]
         return [self._records[number] for number in numbers]

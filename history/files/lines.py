@@ -1,6 +1,5 @@
 """Decode JSON lines strictly, tolerating only the torn last line that a crash leaves."""
 
-import math
 import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -11,6 +10,7 @@ import msgspec
 from gong.history.errors import HistoryError, Torn, TruncatedFile, Unterminated
 from gong.history.files.opening import not_utf8
 from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
+from gong.history.values import shown
 
 T = TypeVar("T")
 
@@ -18,13 +18,6 @@ LINE_BYTES_MAX: Final = 1 << 28
 """A guess, larger than any value that a client would write."""
 
 _encode: Final = msgspec.json.Encoder(enc_hook=float).encode
-
-_NUMBERS: Final = re.compile(
-    rb'[^"\dNIni-]*+(?:"(?:[^"\\]++|\\.)*+"'
-    rb"|(-?(?:nan|inf(?:inity)?|\d++(?:\.\d++)?e\+?\d++)\b)|.)",
-    re.IGNORECASE | re.DOTALL,
-)
-"""Skips strings, and captures in group 1 the numbers that may not be finite."""
 
 _CONSTANTS: Final = re.compile(rb'("(?:[^"\\]++|\\.)*+"?)|-?Infinity|NaN', re.DOTALL)
 """Matches Python's constants, and captures in group 1 the strings, which may contain them."""
@@ -72,11 +65,14 @@ def decoded_lines(
             if not line.strip():
                 continue
             is_open = not line.endswith(b"\n") and end_of(line, 0) is None
-            if is_open and not _is_json(line) and is_one_record(line.decode(errors="replace")):
+            if (
+                is_open
+                and not isinstance(why, msgspec.ValidationError)
+                and is_one_record(line.decode(errors="replace"))
+            ):
                 warnings.append(torn_line(number))
                 return
-            problem = _odd_number(line) or _reason(why)
-            raise HistoryError(problem, number, source) from why
+            raise HistoryError(_reason(why, line), number, source) from why
         yield number, value
 
 
@@ -152,36 +148,15 @@ def _unique(members: list[tuple[str, Any]]) -> dict[str, Any]:
     return found
 
 
-def _odd_number(text: bytes) -> str | None:
-    """Return an error message for the first number that overflows, or is a word such as `inf`."""
-    for found in _NUMBERS.finditer(text):
-        word = found[1]
-        if word is not None and not math.isfinite(float(word)) and not _CONSTANTS.fullmatch(word):
-            return (
-                f"{word.decode()} is not a number of JSON; record a missing time as null, and any "
-                "other such value as a string"
-            )
-    return None
-
-
-def _is_json(line: bytes) -> bool:
-    try:
-        msgspec.json.decode(line)
-    except ValueError:
-        return False
-    except RecursionError:
-        return True  # too deep to tell, so the caller rejects it
-    return True
-
-
-def _reason(why: Exception) -> str:
+def _reason(why: Exception, line: bytes) -> str:
     match why:
         case UnicodeDecodeError():
             return not_utf8(why.object, why.start)
-        case RecursionError():
-            return "JSON is nested too deeply"
         case msgspec.ValidationError():
             reason = str(why)
             return reason[0].lower() + reason[1:]
         case _:
-            return f"expected one JSON object: {why}"
+            found = re.search(r"\(byte (\d+)\)", str(why))
+            rest = without_constants(line)[int(found[1]) :].strip() if found else b""
+            at = f" at {shown(rest.decode(errors='replace'))}" if rest else ""
+            return f"expected one JSON object: {why}{at}"

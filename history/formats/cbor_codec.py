@@ -10,8 +10,9 @@ one map that Python treats as equal.
 """
 
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from os import SEEK_END
-from typing import Any, BinaryIO, Final
+from typing import Any, BinaryIO, Final, NoReturn
 
 import cbor2
 from msgspec import UNSET, to_builtins
@@ -24,19 +25,13 @@ from gong.history.nesting import DEPTH_MAX
 from gong.history.python_calls import FIELD
 from gong.history.rich_values import BITS_MAX, Instance
 from gong.history.schema.fields import Record
+from gong.history.schema.header import is_header
 
 _OBJECT_TAG: Final = 27
 _SET_TAG: Final = 258
 
-_REFUSED: Final = {
-    **dict.fromkeys((25, 28, 29, 256), "a reference to another item"),
-    **dict.fromkeys((52, 54, 260, 261), "a network address"),
-    5: "a bigfloat",
-    35: "a regular expression",
-    36: "a MIME message",
-    43000: "a complex number",
-}
-"""Tags that cbor2 would decode, but that no history needs."""
+_REFUSED: Final = (5, 25, 28, 29, 35, 36, 52, 54, 256, 260, 261, 43000)
+"""Tags that cbor2 would decode, but that no history needs, such as references and regular expressions."""
 
 _READ_BYTES: Final = 512
 """The read size. The decoder seeks back after each item, so a larger buffer would be reread often."""
@@ -65,7 +60,7 @@ def encode(value: Event | Mapping[str, Any]) -> bytes:
         item = cbor2.dumps(fields, default=_encode_instance)
     except cbor2.CBOREncodeError as why:
         raise ValueError(str(why)) from why
-    return CBOR_MAGIC + item if "history" in fields and "type" not in fields else item
+    return CBOR_MAGIC + item if is_header(fields) else item
 
 
 def fields_of(event: Event) -> Record:
@@ -140,7 +135,7 @@ def _tagged(tag: cbor2.CBORTag, _: bool) -> Instance:  # the decoder's hook sign
         match tag.value:
             case [str(name), Mapping() as parts] if all(isinstance(part, str) for part in parts):
                 return Instance(name, {part: _thawed(value) for part, value in parts.items()})
-    raise ValueError(f"gong does not know the tag {tag.tag}; write the value without it")
+    return _reject(tag.tag)
 
 
 def _thawed(value: Any) -> Any:  # noqa: ANN401 - any value
@@ -164,11 +159,8 @@ def frozen(value: Any) -> Any:  # noqa: ANN401 - any value
     return tuple(map(frozen, value)) if isinstance(value, list | tuple) else value
 
 
-def _refusal(tag: int) -> Callable[[Any, bool], Any]:
-    def reject(_: object, __: bool) -> None:  # the decoder's hook signature
-        raise ValueError(f"{_REFUSED[tag]} (tag {tag}), which a history cannot hold")
-
-    return reject
+def _reject(tag: int, *_: object) -> NoReturn:
+    raise ValueError(f"it has the tag {tag}; write the value without it")
 
 
 def _number(value: Any, _: bool) -> int:  # noqa: ANN401  # the decoder's hook signature
@@ -183,11 +175,11 @@ def _negative(value: Any, is_fixed: bool) -> int:  # noqa: ANN401  # the decoder
     return -1 - _number(value, is_fixed)
 
 
-_DECODERS: Final = {
+_DECODERS: Final[dict[int, Callable[[Any, bool], Any]]] = {
     2: _number,
     3: _negative,
     _SET_TAG: _set_of,
-    **{tag: _refusal(tag) for tag in _REFUSED},
+    **{tag: partial(_reject, tag) for tag in _REFUSED},
 }
 
 

@@ -22,15 +22,15 @@ _BESIDE_HISTORIES: Final = {
     r"<.{0,2000}<title>Porcupine": (
         f"this is Porcupine's visualization of a history, not its data; {WRITE_INSTEAD}"
     ),
-    r"\{:[\w-]+\s+\{?:valid\?|\{:valid\?": (
+    r"\{(?=:)(?:(?!:type\s).){0,2000}?:valid\?": (
         "this is Jepsen's results file; pass history.edn from the same folder instead"
+    ),
+    r'\{\s*(?:"ClientId".{0,100}"LeaseGrant"|"Request".{0,500}"WithProgressNotify")': (
+        "this is one client of a report of etcd's robustness tests; pass the report's directory, "
+        "which holds the folders client-N"
     ),
 }
 """The files that other checkers leave, and that users pass in place of their histories."""
-
-_ETCD_CLIENT: Final = re.compile(
-    r'\{\s*(?:"ClientId".{0,100}"LeaseGrant"|"Request".{0,500}"WithProgressNotify")', re.DOTALL
-)
 
 
 class _Format(Protocol):
@@ -68,15 +68,14 @@ def format_of(file: BinaryIO) -> str | None:
     """Return the format of an opened file, or `None` if no format matches. The position stays.
 
     Raises:
-        HistoryError: the file is only a part of a report of etcd.
+        HistoryError: the file is one of those that lie beside a history.
     """
     if (begin := head_of(file)).startswith(CBOR_MAGIC):
         return CBOR
-    if _ETCD_CLIENT.match(head := begin.decode(errors="replace")):
-        raise HistoryError(
-            "this is one client of a report of etcd's robustness tests; pass the report's "
-            "directory, which holds the folders client-N"
-        )
+    head = begin.decode(errors="replace")
+    for pattern, words in _BESIDE_HISTORIES.items():
+        if re.match(pattern, head.lstrip(), re.DOTALL):
+            raise HistoryError(words)
     return recognise(head)
 
 
@@ -96,11 +95,7 @@ def module_of(name: str) -> _Format:
 
 def unrecognised(file: BinaryIO) -> HistoryError:
     """Return the error for a file that has no format."""
-    begin = head_of(file).decode(errors="replace").lstrip()
-    for pattern, words in _BESIDE_HISTORIES.items():
-        if re.match(pattern, begin, re.DOTALL | re.IGNORECASE):
-            return HistoryError(f"the format is not recognised: {words}")
-    first = begin.split("\n", 1)[0].strip()
+    first = head_of(file).decode(errors="replace").lstrip().split("\n", 1)[0].strip()
     shown = first if len(first) <= _SHOWN_MAX else first[:_SHOWN_MAX] + "…"
     return HistoryError(
         f"the format is not recognised, expected one of {', '.join(FORMAT_NAMES)}; the file begins "

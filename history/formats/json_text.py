@@ -13,7 +13,7 @@ from gong.history.errors import HistoryError
 from gong.history.files.lines import is_one_record, torn_line, unclosed_list
 from gong.history.formats.relined import Objects, read_objects
 from gong.history.formats.text import decoded, read_rest
-from gong.history.formats.wrappers import LIST, NEVER_CLOSED, SCALAR, Wrapper
+from gong.history.formats.wrappers import LIST, NEVER_CLOSED, Wrapper
 from gong.history.history import History
 from gong.history.nesting import end_of
 from gong.history.positions import Cursor, positioned
@@ -29,9 +29,6 @@ _FILLER: Final = re.compile(
 _OBJECT: Final = re.compile(rb'\{\s*+["}]')
 """The start of a JSON object. It does not match an EDN map, which begins with a keyword."""
 
-_NAME: Final = re.compile(rb'([\s,}]*+)"((?:[^"\\]++|\\.)*+)"\s*+:\s*+', re.DOTALL)
-"""Any closing braces, and then the name of the next member, up to its value."""
-
 _Located = tuple[tuple[int, int], bytes]
 """An object with its line and column."""
 
@@ -45,20 +42,13 @@ def recognises(head: str) -> bool:
         return text.startswith((b"]", b"[", b'"'), begin) or _OBJECT.match(text, begin) is not None
     if _OBJECT.match(text, begin) is None:
         return False
-    if text[:begin].strip() or _is_wrapping(text, begin):
-        return True
-    end = end_of(text, begin)
-    if end is None:
-        return b"\n" in text[begin:]
+    end = end_of(text, begin) or len(text)
     following = skip(text, end)
-    between = text[end:following]
-    is_next_line = b"\n" in between or following == len(text)
-    return (
-        b"\n" in text[begin:end]
-        or between.strip() != b""
-        or not is_next_line
-        or text.startswith(b"[", following)
-    )
+    if text[:begin].strip() or b"\n" in text[begin:end] or text[end:following].strip():
+        return True
+    if following == len(text):  # a single object may hold the records
+        return LIST.search(text, begin) is not None
+    return b"\n" not in text[end:following] or text.startswith(b"[", following)
 
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
@@ -150,7 +140,11 @@ class _Reader:
         """Yield the object at `begin`, or else a header and its records. Return where it ends."""
         try:
             wrapper = Wrapper(self._text, begin)
-            arrays = wrapper.history(self._array, self._warnings)
+            # If another object follows the first, the first is a record, whatever arrays it has.
+            is_record = self._array is None and self._text.startswith(
+                b"{", skip(self._text, wrapper.end)
+            )
+            arrays = [] if is_record else wrapper.history(self._array, self._warnings)
         except HistoryError as why:
             raise self._error(why.message, begin) from why
         place = self._cursor.record_at(begin)
@@ -161,31 +155,6 @@ class _Reader:
 
     def _error(self, message: str, offset: int) -> HistoryError:
         return HistoryError(message, self._cursor.error_at(offset), self._source)
-
-
-def _is_wrapping(text: bytes, begin: int) -> bool:
-    """Return whether the object at `begin` has an array of objects before any record field.
-
-    The object may continue past the end of `text`, so it is scanned instead of decoded.
-    """
-    at, depth = begin + 1, 0
-    while (name := _NAME.match(text, at)) is not None:
-        depth -= name[1].count(b"}")
-        at = name.end()
-        is_ours = name[2] in (b"type", b"f") or (
-            name[2] == b"history" and text[at : at + 1].isdigit()
-        )
-        if depth < 0 or (depth == 0 and is_ours):
-            return False
-        if LIST.match(text, at) is not None:
-            return True
-        if text.startswith(b"{", at):
-            at, depth = at + 1, depth + 1
-        elif text.startswith(b"[", at):
-            at = end_of(text, at) or len(text)
-        elif (value := SCALAR.match(text, at)) is not None:
-            at = value.end()
-    return False
 
 
 def skip(text: bytes, offset: int) -> int:

@@ -21,7 +21,7 @@ from gong.history.files.lines import decoded_lines, numbered
 from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.history import History, Omitted
 from gong.history.schema.fields import IGNORED, Record, plain, unitless_time
-from gong.history.schema.header import VERSION, Records, take_header
+from gong.history.schema.header import VERSION, Records, is_header, take_header
 from gong.history.schema.kinds import is_finished
 from gong.history.schema.spellings import spellings
 
@@ -80,7 +80,7 @@ def without_gaps(records: Records, source: str | None) -> Iterator[tuple[int, Re
         yield 1, header
     expected = 0
     for line, record in records:
-        if "history" in record and "type" not in record:
+        if is_header(record):
             take_header([(line, record)], source=source)
             header, expected = record, 0
             continue

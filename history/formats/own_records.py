@@ -10,16 +10,13 @@ from typing import Any, BinaryIO, Final
 
 from gong.history.errors import HistoryError, ReadingDoubt, log_note
 from gong.history.files.directories import history_in
-from gong.history.files.lines import NonFinite
 from gong.history.files.opening import CBOR_MAGIC, Source, head_of, is_cbor, name_of, opened
-from gong.history.formats import awdit, jepsen_log, json_text, limo, plume, relined, tables, text
-from gong.history.formats.detect import recognise
-from gong.history.formats.extra_fields import EDN, records_of
-from gong.history.nesting import end_of
-from gong.history.schema.header import Records
+from gong.history.formats import awdit, jepsen_log, json_text, limo, plume, tables, text
+from gong.history.formats.detect import CBOR, recognise
+from gong.history.formats.extra_fields import EDN, LINE_FORMATS, records_of
+from gong.history.schema.header import VERSION, Records
 
 _EDN_MAP: Final = re.compile(rb"(?:[\s,\[(]|;[^\n]*+|#[\w./-]++)*+\{\s*+:")
-_NEXT_LINE: Final = re.compile(rb"[ \t\r]*+\n\s*+\{")
 
 _OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]]] = {
     module.NAME: module.records for module in (awdit, jepsen_log, limo, plume)
@@ -67,27 +64,16 @@ def records_in(path: Source, warnings: list[str]) -> Generator[tuple[int, Any], 
 
 def _records_of(file: BinaryIO, source: str, warnings: list[str]) -> Records:
     head = head_of(file).lstrip()
-    begin = json_text.skip(head, 0)
+    name = recognise(head.decode(errors="replace"))
     if head.startswith(CBOR_MAGIC) or is_cbor(source):
-        found = records_of(file, "cbor", source, warnings)
-    elif (name := recognise(head.decode(errors="replace"))) in _OF_TEXT:
+        name = CBOR
+    elif name in _OF_TEXT:
         return _OF_TEXT[name](text.decoded(text.read_rest(file, source), source), source, warnings)
     elif _EDN_MAP.match(head):
         return records_of(file, EDN, source, warnings)
-    elif head and not head.startswith((b"{", b"["), begin):
+    elif head and not head.startswith((b"{", b"["), json_text.skip(head, 0)):
         return tables.plain_records(text.decoded(text.read_rest(file, source), source), warnings)
-    else:
-        found = _of_json(file, head, source, warnings)
-    return (pair for pair in found if pair[1].get("history") != 1)  # not the header
-
-
-def _of_json(file: BinaryIO, head: bytes, source: str, warnings: list[str]) -> Records:
-    begin = json_text.skip(head, 0)
-    end = end_of(head, begin) if head.startswith(b"{", begin) else None
-    # If another object follows the first, the first is a record, whatever arrays it has.
-    if end is None or not head.startswith(b"{", json_text.skip(head, end)):
-        return records_of(file, "json", source, warnings)
-    if not begin and b"\n" not in head[:end] and _NEXT_LINE.match(head, end):
-        return records_of(file, "gong", source, warnings)
-    objects = json_text.objects_of(file, source=source, warnings=warnings, may_wrap=False)
-    return relined.decoded(objects, source=source, non_finite=NonFinite)
+    elif name not in LINE_FORMATS:
+        name = json_text.NAME
+    found = records_of(file, name, source, warnings)
+    return (pair for pair in found if pair[1].get("history") != VERSION)  # not the header

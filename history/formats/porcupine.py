@@ -199,34 +199,30 @@ def _all_converted(records: _Lined) -> _Lined | None:
 def why_whole(operations: Iterable[Operation]) -> str:
     """Name the first field that keeps a history of the format `WHOLE` from the built-in models."""
     for operation in operations:
-        where = f"the operation in line {operation.line}"
-        asked, answered = operation.value, operation.output
-        if not isinstance(asked, dict):
-            return f"the Input of {where} is not an object"
-        names = [name for name in asked if name.lower() in _NAMES]
-        if len(names) != 1 or not isinstance(asked[names[0]], str):
-            return f"the Input of {where} has no single string, such as Op, that names it"
-        for side, struct, known in (
-            ("Input", asked, {*_NAMES, "key", "value"}),
-            ("Output", answered if isinstance(answered, dict) else {}, {"value"}),
-        ):
-            if others := [name for name in struct if name.lower() not in known]:
-                return f"the {side} of {where} has the field {others[0]}"
+        if obstacle := _obstacle(operation.value, operation.output):
+            return f"the {obstacle[0]} of the operation in line {operation.line} {obstacle[1]}"
     return f"--key-fields is given, or the fields are not exactly {', '.join(sorted(_FIELDS))}"
 
 
+def _obstacle(asked: Any, answered: Any) -> tuple[str, str] | None:  # noqa: ANN401 - JSON
+    """Return the side that cannot be converted, and the reason."""
+    names = [f for name, f in _members(asked).items() if name in _NAMES]
+    if len(names) != 1 or not isinstance(names[0], str):
+        return "Input", "has no single string, such as Op, that names it"
+    for side, struct, known in ("Input", asked, {*_NAMES, "key"}), ("Output", answered, set()):
+        for name in struct if isinstance(struct, dict) else ():
+            if name.lower() not in known and name.lower() != "value":
+                return side, f"has the field {name}"
+    return None
+
+
 def _converted(record: Record) -> Record | None:
-    if record.keys() - {"Metadata"} != _FIELDS or not isinstance(record["Input"], dict):
+    if record.keys() - {"Metadata"} != _FIELDS or _obstacle(record["Input"], record["Output"]):
         return None
     asked, answered = _members(record["Input"]), record["Output"]
-    f = [asked.pop(name) for name in sorted(_NAMES & asked.keys())]
-    if len(f) != 1 or not isinstance(f[0], str) or asked.keys() - {"key", "value"}:
-        return None
+    name = asked.pop(min(_NAMES & asked.keys())).lower()
     if isinstance(answered, dict):
-        if _members(answered).keys() - {"value"}:
-            return None
         answered = _members(answered).get("value")  # Go leaves out an empty field with `omitempty`
-    name = f[0].lower()
     return {
         "process": record["ClientId"],
         "f": name,
@@ -238,9 +234,9 @@ def _converted(record: Record) -> Record | None:
     }
 
 
-def _members(struct: dict[str, Any]) -> dict[str, Any]:
-    """Return the fields of a struct, with their names in lower case."""
-    return {name.lower(): member for name, member in struct.items()}
+def _members(struct: Any) -> dict[str, Any]:  # noqa: ANN401 - JSON
+    """Return the fields of a struct, with their names in lower case. Other values have none."""
+    return {name.lower(): struct[name] for name in struct} if isinstance(struct, dict) else {}
 
 
 def _present(value: Any) -> Any:  # noqa: ANN401 - JSON

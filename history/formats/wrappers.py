@@ -14,7 +14,7 @@ from gong.history.schema import fields
 from gong.history.schema.fields import Fields
 from gong.history.schema.header import VERSION
 
-SCALAR: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"|[^\s,"\[\]{}]++', re.DOTALL)
+_SCALAR: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"|[^\s,"\[\]{}]++', re.DOTALL)
 LIST: Final = re.compile(rb"\[\s*+[{\]]")
 """The start of an array of objects, or an empty array."""
 
@@ -96,7 +96,7 @@ class Wrapper:
             raise HistoryError(TOO_DEEP)
         text, at, members = self._text, begin + 1, []
         while (name := _NAME.match(text, at)) is not None:
-            scalar = SCALAR.match(text, name.end())
+            scalar = _SCALAR.match(text, name.end())
             if (end := scalar.end() if scalar else end_of(text, name.end())) is None:
                 break
             members.append(Member((*path, name[1].decode()), name.end(), end))

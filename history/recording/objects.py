@@ -285,8 +285,6 @@ class Recording(Generic[T]):
         """Switch this copy of the recording, in another process, to writing a file in `directory`."""
         self._log.record_in_child(directory)
 
-    go_elsewhere = record_in_child  # its name in released versions
-
 
 def _call_of(how: str | Call, target: object) -> Call:
     """Complete the description of a method. Those of `with` pass objects that are not data."""

@@ -17,7 +17,7 @@ from gong.history.operation import WITHOUT_ARGUMENT
 from gong.history.schema import fields
 from gong.history.schema.durations import with_returns
 from gong.history.schema.fields import Record
-from gong.history.schema.header import Records
+from gong.history.schema.header import Records, is_header
 from gong.history.schema.kinds import is_finished, meaning_of
 from gong.history.schema.rules import (
     ALIASES,
@@ -85,7 +85,7 @@ class FieldMap:
         invoked: dict[str, str] = {}
         timeouts, skipped, hidden = Counter[str](), 0, dict[str, None]()
         for number, (line, record) in enumerate(records):
-            if "history" in record and "type" not in record:
+            if is_header(record):
                 yield line, record
                 continue
             if self._unseen:

@@ -181,12 +181,12 @@ def bomb() -> bytes:
 HOSTILE = {
     "deep": (with_value(b"\x81" * 100_000 + b"\x80"), "nesting depth"),
     "deep tags": (with_value(b"\xc1" * 100_000 + b"\x80"), "nesting depth"),
-    "contains itself": (with_value(b"\xd8\x1c\x81\xd8\x1d\x00"), "a reference to another item"),
-    "references": (with_value(bomb()), "a reference to another item"),
-    "unknown tag": (with_value(b"\xd9\x03\xe8\x01"), "gong does not know the tag 1000"),
-    "pattern": (with_value(cbor2.dumps(cbor2.CBORTag(35, "(a+)+$"))), "a regular expression"),
+    "contains itself": (with_value(b"\xd8\x1c\x81\xd8\x1d\x00"), "has the tag 2[89]"),
+    "references": (with_value(bomb()), "has the tag 2[89]"),
+    "unknown tag": (with_value(b"\xd9\x03\xe8\x01"), "has the tag 1000"),
+    "pattern": (with_value(cbor2.dumps(cbor2.CBORTag(35, "(a+)+$"))), "the tag 35"),
     "exponent": (with_value(b"\xc4\x82\x1a\x7f\xff\xff\xff\x01"), "a number that a history cannot"),
-    "binary exponent": (with_value(b"\xc5\x82\x1a\x7f\xff\xff\xff\x01"), "a bigfloat"),
+    "binary exponent": (with_value(b"\xc5\x82\x1a\x7f\xff\xff\xff\x01"), "the tag 5"),
     "long number": (with_value(cbor2.dumps(1 << 8_000_000)), "the number has 8000008 bits"),
     "not a number": (with_value(cbor2.dumps(float("nan"))), "nan is a number that a history"),
     "one and true": (

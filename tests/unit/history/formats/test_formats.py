@@ -302,7 +302,6 @@ def test_times_are_informational_and_file_order_determines_the_order() -> None:
         ("{:process true :type :ok}", "expected a :process"),
         ("{:process 1 :type :done}", "expected a :type"),
         ("{:process 1 :type [1]}", "expected a :type"),
-        ("{:valid? false :op {:process 1 :type :ok}}", "history.edn from the same folder"),
         ("{:process 1}", "expected a :type"),
         ("[1 2]", "expected a map"),
         ("{:process 1 :type :ok :f :read}", "no invocation"),
@@ -399,7 +398,7 @@ def test_a_file_that_cannot_be_read_is_an_error_that_names_it(tmp_path: Path) ->
 
 def test_a_jepsen_results_file_is_not_a_history(tmp_path: Path) -> None:
     path = tmp_path / "results.edn"
-    for text in ("{:valid? true}", "{:stats {:valid? true,\n :count 7}}"):
+    for text in ("{:a {:b {:valid? true}}}", "{:valid? false :op {:process 1 :type :ok}}"):
         path.write_text(text)
         with pytest.raises(HistoryError, match="from the same folder"):
             load(path)

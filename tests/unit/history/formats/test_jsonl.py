@@ -115,7 +115,7 @@ def test_numbers_that_no_history_can_hold_are_refused_by_name(number: str, end: 
     line = f'{{"type":"ok","process":1,"f":"NaN \\" 1e999","value":{number}}}{end}'
     error = refused(f"{INVOKE}\n{line}".encode())
     assert error.line == 2
-    assert re.search(r"(nan|inf|-0.0) is a number that|(400|999) is not a number of", error.message)
+    assert re.search(r"(nan|inf|-0.0) is a number that|number out of range", error.message)
 
 
 def test_two_values_under_one_name_are_refused() -> None:
@@ -196,3 +196,8 @@ def test_a_line_has_a_limit_and_is_not_read_beyond_it(monkeypatch: pytest.Monkey
     for end in (OK, OK[:-1]):
         error = refused(f"{INVOKE}\n{OK[:-5]}{' ' * 2000}{end}\n".encode())
         assert (error.line, error.message) == (2, "the line is longer than 0 MiB")
+
+
+def test_an_error_quotes_the_text_that_is_not_json() -> None:
+    with pytest.raises(HistoryError, match=r"invalid character \(byte \d+\) at 'inf}'"):
+        read(io.BytesIO(b'{"process": 1, "f": "read", "call": NaN, "return": inf}\n'))
