@@ -181,21 +181,31 @@ def is_word(value: Value) -> bool:
     return isinstance(value, str) and is_ambiguous(value)
 
 
-def _reject_placeholders_and_timeouts(
-    operations: Sequence[Operation], model: Model, may_mean_nothing: Callable[[Value], bool]
-) -> None:
+def _suspects(
+    operations: Sequence[Operation], may_mean_nothing: Callable[[Value], bool]
+) -> tuple[dict[_Name, Operation], dict[_Name, Operation]]:
+    """Return the first read of each suspicious value, and the writes that failed with a timeout."""
     seen: dict[_Name, Operation] = {}
-    """The first read of each suspicious value, by key and value."""
     timed_out: dict[_Name, Operation] = {}
-    """Writes that failed with a timeout."""
     for operation in watched(operations):
         if operation.outcome is Outcome.OK and operation.f in GETS:
             if may_mean_nothing(operation.output):
                 seen.setdefault((token(operation.key), token(operation.output)), operation)
+        elif operation.output is True and operation.f == "cas" and written_pair(operation):
+            # A cas that succeeds has read its old value.
+            if is_word(old := operation.value[0]) and not are_results_literal():
+                seen.setdefault((token(operation.key), token(old)), operation)
         elif operation.outcome is Outcome.FAILED and operation.f in PUTS:
             error = operation.error
             if is_timeout(error):
                 timed_out.setdefault((token(operation.key), token(operation.value)), operation)
+    return seen, timed_out
+
+
+def _reject_placeholders_and_timeouts(
+    operations: Sequence[Operation], model: Model, may_mean_nothing: Callable[[Value], bool]
+) -> None:
+    seen, timed_out = _suspects(operations, may_mean_nothing)
     if not seen and not timed_out:
         return
     written: set[_Name] = set()
@@ -234,6 +244,12 @@ def reject_placeholder(read: Operation) -> None:
         return
     if is_faithful():
         return
+    if read.f == "cas":
+        raise OperationError(
+            f"{place_of(read)}: a cas replaced {show(read.value[0])}, which was never written. If "
+            "that stands for an absent key, record the old value as null; if it is the initial "
+            "value, pass --initial"
+        )
     word = read.output if isinstance(read.output, str) else show(read.output)
     raise OperationError(
         f"{place_of(read)}: {read.f} returned {show(read.output)}, which was never written. "

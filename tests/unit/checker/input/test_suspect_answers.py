@@ -63,6 +63,14 @@ def test_placeholders_for_a_missing_value_are_rejected(nothing: object) -> None:
         assert isinstance(check(history, KV), NotLinearizable)
 
 
+def test_a_cas_that_replaces_a_placeholder_is_rejected() -> None:
+    for history in _both(("get", None, None), ("cas", ["", "a"], True), ("get", None, "a")):
+        with pytest.raises(OperationError, match="record the old value as null"):
+            check(history, KV)
+    for history in _both(("put", "", None), ("put", "b", None), ("cas", ["", "a"], True)):
+        assert isinstance(check(history, KV), NotLinearizable)
+
+
 @pytest.mark.parametrize(("written", "found"), [(1, "1"), ("7", 7), (-5, "-5")])
 def test_a_number_read_as_a_string_is_reported(written: object, found: object) -> None:
     for history in _both(("put", written, None), ("get", None, found)):
