@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from tests.support.harness.fixes import mark_as_reliable
 from tests.support.pages import ROOT, Step, blocks, follows, read
 
 PAGE = "applications/tutorial.md"
@@ -46,6 +47,8 @@ def test_the_tutorial_finds_and_fixes_a_double_charge(page):
     explanation = (page.folder / "runs/latest/result.json").read_text()
     assert "Duplicate effect" in explanation
     page.pending[-1] = page.pending[-1][0], BRIEF
+    page.follow(until="sed ")
+    mark_as_reliable(page.folder / "runs/latest")
     page.follow()
 
 

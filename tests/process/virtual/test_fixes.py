@@ -10,6 +10,7 @@ import pytest
 
 from gong.harness.cluster.disk import mount
 from gong.harness.virtual.supervisor import why_not
+from tests.support.harness.fixes import mark_as_reliable
 
 pytestmark = pytest.mark.process
 
@@ -150,12 +151,19 @@ def test_only_a_search_shows_a_fix(job, tmp_path):
     assert "server.py changed" in result["virtual_time"]["difference"]
     assert "shows no fix" in result["answer"]
     assert f"{job[2]} --search" in result["next"]
+    mark_as_reliable(folder / job[2])
     check = "--replay", job[2], "--search=0.01", "--jobs=1"
     code, result = gong_run(folder, *check)
     assert (code, "DEPLOY_KEY" in result["reason"]) == (2, True)
     code, result = gong_run(folder, *check, "--own-environment")
     assert (code, result["search"]["reached"]) == (0, result["runs"])
     assert "DEPLOY_KEY" in str(result["notes"])
+
+
+def test_a_new_variable_does_not_pass_for_a_fix(job, tmp_path):
+    folder = checkout(job, tmp_path, "flush=False", 'flush="SY" "NC" in os.environ')
+    code, result = gong_run(folder, "--replay", job[2], "--search=0.01", "--jobs=1", SYNC="1")
+    assert (code, "leaves out SYNC" in str(result["notes"])) == (1, True)
 
 
 def test_steps_that_are_not_reached_show_no_fix(job, tmp_path):
@@ -194,6 +202,7 @@ def test_a_fix_that_renames_the_crash_point_is_tried_at_the_new_ones(tmp_path):
     search = "store_test.py", "--faults=crash-points", "--vary", "--search=600", "--jobs=1"
     code, found = gong_run(tmp_path, *search)
     assert code == 1, found["reason"]
+    mark_as_reliable(tmp_path / found["run"])
 
     def check(fix):
         (tmp_path / "server.py").write_text(RENAMING.replace("# sync", fix))

@@ -9,6 +9,7 @@ import pytest
 
 from gong.harness.virtual.supervisor import why_not
 from tests.support.harness.disks import need_disks
+from tests.support.harness.fixes import mark_as_reliable
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
@@ -182,10 +183,11 @@ def test_a_fault_that_reaches_no_data_leaves_the_run_undecided(run, fault):
     assert (result["outcome"], result["faults_without_effect"]) == ("undecided", [fault])
 
 
-def test_a_fix_is_not_verified_without_the_data_or_the_variables(run):
+def test_a_fix_is_not_verified_without_the_data_or_the_variables(run, tmp_path):
     need_disks()
     failed = run("ordinary", VIRTUAL, "--faults=power-cut", "--time-limit=5", FAST="1")
     assert failed["outcome"] == "failed"
+    mark_as_reliable(tmp_path / failed["run"])
     check = "--replay", failed["run"], "--search=1", "--jobs=1"
     assert "that failed in FAST." in run("ordinary", *check)["reason"]
     assert "that failed in FAST." in run("ordinary", *check, FAST="")["reason"]

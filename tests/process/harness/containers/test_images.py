@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from gong.harness.virtual.supervisor import why_not
+from tests.support.harness.fixes import mark_as_reliable
 from tests.support.harness.images import write_image
 
 pytestmark = [pytest.mark.process, pytest.mark.usefixtures("image_cache")]
@@ -108,6 +109,7 @@ def test_a_replay_has_the_old_image_and_the_check_of_a_fix_has_the_new_one(tmp_p
     assert (replay["outcome"], replay["images"]) == ("failed", {"api": old})
     assert any("api is now another image" in each for each in replay["notes"])
 
+    mark_as_reliable(tmp_path / failed["run"])
     fixed = python(*gong, "--replay", failed["run"], "--search=1")
     assert (fixed["outcome"], fixed["images"]) == ("passed", {"api": new})
 
