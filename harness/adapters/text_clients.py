@@ -51,6 +51,8 @@ _ESCAPE: Final = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b]*(?:\a|\x1b\
 _UP_TO_PROGRESS: Final = re.compile(rb"\A.*\r(?![\r\n])[^\n]*", re.DOTALL)
 """A progress meter, such as curl's, returns to the start of its line to rewrite it."""
 _NO_ERRORS: Final = ("ok", "none", "nil", "null", "success", "0")
+_ADDRESS: Final = re.compile(r"(?:([\w.-]+):|^:?|=:?)(\d{2,5})(?![\w.])")
+"""An address in an argument, or a port that stands alone."""
 _RETRY_S: Final = 0.4
 _nonces: Final = count(1)
 
@@ -266,7 +268,7 @@ class CommandClient(_Client):
     """Runs a program for each request, without a shell. Returns `STATUS [OUTPUT]`.
 
     The output is the standard output or, if that is empty, the last line of standard error that
-    follows any progress meter.
+    follows any progress meter. Reports name a node if the arguments have only its address or its port.
     """
 
     error_start = r"[^0]"
@@ -279,19 +281,30 @@ class CommandClient(_Client):
 
     def __init__(self, node: Node) -> None:
         self.node = node
-        self.served_by = None  # the program may go to any node
+        self.served_by = None
 
     def send(self, request: Sequence[object]) -> str:
         """Run a program with its arguments. Raises Unreachable if it could not be started."""
         if isinstance(request, str) or not request:
             raise TypeError(f"expected a list of a program and its arguments, but got {request!r}")
         words = [*map(str, request)]
+        self.served_by = self._only_node_in(words)
         ended = run_program(words, self.directory, self.timeout_s)
         if ended.returncode < 0:
             raise UnexpectedReply(f"{words[0]} was ended by signal {-ended.returncode}")
         last_error = _UP_TO_PROGRESS.sub(b"", ended.stderr).strip().rpartition(b"\n")[2]
         output = _normalized(ended.stdout) or _normalized(last_error)
         return f"{ended.returncode} {output}".rstrip()
+
+    def _only_node_in(self, words: Sequence[str]) -> Node | None:
+        """Return the node that the program asks first. With several addresses or none, it may be any.
+
+        That node may redirect the program, just as it may forward the request of another client.
+        """
+        addresses = (pair for word in words[1:] for pair in _ADDRESS.findall(word))
+        found = (self.node.find(f"{host or self.node.host}:{port}") for host, port in addresses)
+        nodes = {node.number: node for node in found if node}
+        return nodes.popitem()[1] if len(nodes) == 1 else None
 
 
 def _decompressed(content: bytes) -> bytes:

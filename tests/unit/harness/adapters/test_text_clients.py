@@ -5,6 +5,7 @@ import socket
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -170,6 +171,23 @@ def test_only_a_program_that_did_not_start_has_certainly_failed(words, error):
     with pytest.raises(error) as raised:
         CommandClient(NODES[0]).send(words)
     assert raised.type is error
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(
+    ("arguments", "number"),
+    [
+        ("127.0.0.1 7001 GET k1", 1),
+        ("--port=7001 PUT k7002 v7002", 1),
+        ("http://localhost:7002/k1", 2),
+        ("--endpoints=127.0.0.1:7001,127.0.0.1:7002", None),
+        ("--config cluster.toml 4000", None),
+    ],
+)
+def test_a_program_with_one_address_goes_to_that_node(arguments, number):
+    node = replace(NODES[0], addresses={"127.0.0.1:7001": 1, "127.0.0.1:7002": 2})
+    (client := CommandClient(node)).send(["true", *arguments.split()])
+    assert (client.served_by and client.served_by.number) == number
 
 
 DAEMON = ["sh", "-c", "setsid sleep 60 & echo $! > new; mv new pid; wait"]
