@@ -64,7 +64,7 @@ def _errors_in(log: Path) -> Iterator[tuple[str, str]]:
     for number, line in enumerate(lines):
         if line.startswith("Traceback (most recent call last)"):
             traceback = number
-        elif line[:1].isspace():
+        elif line[:1].isspace() or line.startswith("panic("):
             continue  # this is a part of a stack, or of a page of usage
         elif _is_error(line):
             is_end = traceback is not None and number - traceback < _FRAMES_MAX

@@ -2,9 +2,11 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
+
+from msgspec import structs
 
 from gong.harness.diagnosis.recurrence import RUNS_MIN, Recurrence
 from gong.harness.formatting.plurals import count_of, times
@@ -31,6 +33,11 @@ def first_names(names: Sequence[str]) -> str:
     """List the first few names, and count the others."""
     more = f" and {len(names) - _NAMES_SHOWN} more" if names[_NAMES_SHOWN:] else ""
     return ", ".join(names[:_NAMES_SHOWN]) + more
+
+
+def _has_doubts_of_load(result: RunResult) -> bool:
+    doubts = {each.kind for each in result.findings_of("suspect")}
+    return result.outcome == "undecided" and bool(doubts) and doubts <= _OF_THE_LOAD
 
 
 @dataclass(slots=True)
@@ -87,9 +94,16 @@ class Retry:
 
     def is_misled(self, job: Job, result: RunResult) -> bool:
         """Return whether a run is suspect only because it has replayed the few requests of a shrunk run."""
-        doubts = {each.kind for each in result.findings_of("suspect")}
-        is_doubted = result.outcome == "undecided" and bool(doubts) and doubts <= _OF_THE_LOAD
-        return is_doubted and job.replay is not None and is_shrunk(self.source)
+        return _has_doubts_of_load(result) and job.replay is not None and is_shrunk(self.source)
+
+    def with_full_load(self, job: Job, result: RunResult) -> Job | None:
+        """Return the run to perform instead of one that may be suspect only because it was cut short.
+
+        Its load may end during a fault, so that only the final reads get the refusals of the recovery.
+        """
+        if job.changes and job.changes.load_s and _has_doubts_of_load(result):
+            return replace(job, changes=structs.replace(job.changes, load_s=None))
+        return None
 
     def add(self, result: RunResult) -> None:
         """Count a run. One that is undecided or lacks a check shows nothing, whatever it has reached."""

@@ -215,6 +215,8 @@ class Search:
             job = self._with_experience(job, seed)
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out, may_use_real_time=self._may_change and not retry)
+        if retry and (longer := retry.with_full_load(job, result)):
+            result = await self._perform(longer, out)
         if retry and retry.is_misled(job, result):
             return
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):

@@ -74,6 +74,7 @@ HOMONYMS = {
     "report/page.py": {"calls"},
     "report/run.py": {"calls"},
     "run/checks/calls.py": {"calls"},
+    "search/scenario.py": {"storm"},  # a recipe
     "search/record/contents.py": {"calls"},
     "search/record/page.py": {"calls"},
     "search/record/reached.py": {"calls"},

@@ -470,6 +470,22 @@ def test_only_the_same_failure_counts_as_a_recurrence(search, runs, monkeypatch,
     assert (found, runs.results, {*Path("runs").iterdir()}) == (expected, [], before)
 
 
+@pytest.mark.parametrize("is_real", [False, True])
+def test_a_short_run_with_unexplained_replies_gets_the_full_load(
+    search, runs, monkeypatch, is_real
+):
+    search([failed()], *SEARCH)
+    short = msgspec.structs.replace(scenario_of(Path("runs/latest"), {}), seen_s=1)
+    monkeypatch.setattr("gong.harness.search.planning.scenario_of", lambda *_: short)
+    doubt = {
+        "outcome": "undecided",
+        "findings": [{"level": "suspect", "kind": "unexplained reply"}],
+    }
+    done = search([doubt, doubt if is_real else PASSED, *[PASSED] * 4], *CHECK)
+    assert [run.changes.load_s for run in runs.prepared[:3]] == [4.5, None, 4.5]
+    assert done.code == (2 if is_real else 0)
+
+
 def store_shell(variables):
     shell = shell_of(variables, [small_store.__file__])
     Path("runs/latest/shell.json").write_bytes(msgspec.json.encode(shell))
