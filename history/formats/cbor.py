@@ -13,7 +13,7 @@ import msgspec
 from gong.history.errors import HistoryError
 from gong.history.files.columnar import start_of
 from gong.history.formats import cbor_codec as cbor
-from gong.history.formats.jepsen import number_twice, two_numbers
+from gong.history.formats.jepsen import noting_twin_numbers
 from gong.history.formats.jsonl import read_natively, without_gaps
 from gong.history.history import History
 from gong.history.rich_values import snapshot_of
@@ -64,10 +64,7 @@ def read(
         format=NAME,
         understand=partial(_normalized, tell_apart=not are_equal),
     )
-    number = number_twice(history.operations)
-    if number is not None:
-        warnings.append(two_numbers(number, "CBOR"))
-    return replace(history, warnings=warnings)
+    return noting_twin_numbers(history, "CBOR")
 
 
 def _read_as_json(file: BinaryIO, source: str | None) -> History | None:

@@ -20,7 +20,7 @@ from msgspec import UNSET, to_builtins
 from gong.history.errors import HistoryError
 from gong.history.event import Event
 from gong.history.files.lines import torn_line
-from gong.history.files.opening import CBOR_MAGIC, CBOR_SUFFIX, dropped_zeros
+from gong.history.files.opening import CBOR_MAGIC, dropped_zeros
 from gong.history.nesting import DEPTH_MAX
 from gong.history.python_calls import FIELD
 from gong.history.rich_values import BITS_MAX, Instance
@@ -35,9 +35,6 @@ _REFUSED: Final = (5, 25, 28, 29, 35, 36, 52, 54, 256, 260, 261, 43000)
 
 _READ_BYTES: Final = 512
 """The read size. The decoder seeks back after each item, so a larger buffer would be reread often."""
-
-_REASON_LENGTH_MAX: Final = 200
-"""The longest error reason, in characters. A reason may quote a large value."""
 
 _NULLABLE_FIELDS: Final = frozenset({"value", "key", "answer"})
 """Fields for which null differs from absent."""
@@ -124,7 +121,7 @@ def items(
             warnings.append(dropped_zeros(end - begin))
             return
         if not isinstance(item, dict) or not all(isinstance(name, str) for name in item):
-            raise HistoryError(_no_record(_rest(file, begin), number), number, source)
+            raise HistoryError(_no_record(_rest(file, begin)), number, source)
         names.update(item)
         yield number, item
 
@@ -186,7 +183,7 @@ _DECODERS: Final[dict[int, Callable[[Any, bool], Any]]] = {
 def _check_torn(rest: bytes, number: int, source: str | None, why: Exception) -> None:
     """Raise unless the last item is merely truncated. A corrupt length would hide later events."""
     if rest[0] >> 5 not in _MAP_OR_TAG:
-        raise HistoryError(_no_record(rest, number), number, source) from why
+        raise HistoryError(_no_record(rest), number, source) from why
     if any(rest.count(name) > 1 for name in _STARTS_OF_EVENTS):
         raise HistoryError(
             "the file is damaged: the item claims to be longer than the rest of the file, which "
@@ -210,15 +207,11 @@ def _reason(why: Exception) -> str:
     """Describe a decoding error. If a hook rejected a value, its error is the cause of `why`."""
     if isinstance(why.__cause__, ValueError | TypeError) and not isinstance(why, ValueError):
         why = why.__cause__
-    words = str(why)
-    words = words if len(words) <= _REASON_LENGTH_MAX else f"{words[:_REASON_LENGTH_MAX]}…"
-    return f"expected CBOR that a history can hold: {words}"
+    return f"expected CBOR that a history can hold: {why!s:.200}"
 
 
-def _no_record(rest: bytes, number: int) -> str:
-    if number == 1 and rest.startswith((b"{", b"[")):
-        return f"this is JSON; rename the file so that it does not end in {CBOR_SUFFIX}"
+def _no_record(rest: bytes) -> str:
     return (
         "expected a map with the fields of an event, but the item begins with the byte "
-        f"{rest[0]:#04x}"
+        f"{rest[0]:#04x} ({rest[:1].decode('latin-1')!r})"
     )

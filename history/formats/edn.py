@@ -66,8 +66,7 @@ _CHARACTERS: Final = {
     "backspace": "\b",
 }
 _SYMBOLIC: Final = {"##Inf": float("inf"), "##-Inf": float("-inf"), "##NaN": float("nan")}
-_CLOJURE: Final = frozenset({"#<", '#"', "#'", "#=", "#(", "#?", "#:"})
-"""Prefixes of Clojure-only forms: unreadable objects, regular expressions, vars and code."""
+_SHOWN: Final = 20
 _CLOSING: Final = {"(": ")", "[": "]", "{": "}", "#{": "}"}
 _NEXT_VALUE: Final = re.compile(r"\n[ \t\r,]*+[\[({#]")
 
@@ -394,12 +393,8 @@ class _Reader:
             return _SYMBOLIC[word]
         if word == '"':
             raise self._error("a string is never closed", begin)
-        if (form := self._text[begin : begin + 2]) in _CLOJURE:
-            raise self._error(
-                f"{form} begins a form that only Clojure can read; replace it with nil or a string",
-                begin,
-            )
-        raise self._error(f"found {word} where a value was expected", begin)
+        form = self._text[begin : begin + _SHOWN].partition("\n")[0]
+        raise self._error(f"found {form} where a value was expected; write nil or a string", begin)
 
     def _string(self, body: str, begin: int) -> str:
         def character(match: re.Match[str]) -> str:

@@ -269,10 +269,7 @@ def odd_stamp(history: object) -> str | None:
         for line, record in extra.records(file):
             stamp = record.get("stamp", record.get(":stamp"))
             if stamp is not None and stamp_of(stamp) is None:
-                parts = stamp[-1:] if isinstance(stamp, list) else [stamp]
-                is_text = any(isinstance(part, str) for part in parts)
-                cause = "is written as text" if is_text else "is not such a pair"
-                return f"the stamp {shown(stamp)} in line {int(line)} {cause}"
+                return f"the stamp {shown(stamp)} in line {int(line)} is not such a pair"
     return None
 
 

@@ -150,30 +150,25 @@ def _last(value: object) -> object:
     return value[1] if isinstance(value, list) and len(value) == 2 else value
 
 
-def as_in_knossos(history: History, *, may_have_floats: bool = True) -> History:
-    """Interpret the history as Knossos does: a register's read of nil has an unknown result.
-
-    Unless `may_have_floats` is false, all values are searched for numbers such as 1 and 1.0.
-    """
+def as_in_knossos(history: History) -> History:
+    """Interpret the history as Knossos does: a register's read of nil has an unknown result."""
+    if not is_nil_unknown(history):
+        return history
     operations, columns = history.operations, history.columns
-    count, line, nil_reads = 0, None, []
-    if is_nil_unknown(history):
-        recorded = _outcomes(operations)
-        if columns is None:
-            operations = list(operations)
-            count, line = forget_nil_reads(operations)
-        else:
-            count, first = columns.native.forget_nil_reads()
-            line = columns.line(first) if count else None
-            columns = Columns(columns.native)  # the old wrapper may have cached stale ranks
-            operations = OperationsView(columns)
-        nil_reads = [*compress(range(len(recorded)), map(ne, recorded, _outcomes(operations)))]
-        operations, columns = _with_absences(operations, columns)
+    recorded = _outcomes(operations)
+    if columns is None:
+        operations = list(operations)
+        count, line = forget_nil_reads(operations)
+    else:
+        count, first = columns.native.forget_nil_reads()
+        line = columns.line(first) if count else None
+        columns = Columns(columns.native)  # the old wrapper may have cached stale ranks
+        operations = OperationsView(columns)
+    nil_reads = [*compress(range(len(recorded)), map(ne, recorded, _outcomes(operations)))]
+    operations, columns = _with_absences(operations, columns)
     warnings = list(history.warnings)
     if count:
         warnings.append(NilAfterWrite(_nil_after_write(count, line)))
-    if may_have_floats and (number := number_twice(operations)) is not None:
-        warnings.append(two_numbers(number, "Clojure"))
     return dataclasses.replace(
         history, operations=operations, warnings=warnings, columns=columns, nil_reads=nil_reads
     )
@@ -194,9 +189,10 @@ def _with_absences(
             for o in operations
         ], None
     native, failed = columns.native, (["read"], Outcome.FAILED)
-    if native.error is None:
+    words = () if native.error is None else columns.words(native.error, *failed)
+    if not (errors := [word for word in words if _is_absence(columns.value(word))]):
         return operations, columns
-    errors = [w for w in columns.words(native.error, *failed) if _is_absence(columns.value(w))]
+    assert native.error is not None
     reads = columns.find(errors, native.error, *failed)
     reads = [at for at in reads if columns.value(native.value[at]) is None]
     revised = Columns(native.revised(native.names, reads))
@@ -228,16 +224,19 @@ def is_nil_unknown(history: History) -> bool:
     return not updates or bool(updates & _OF_REGISTERS and not updates & _WITH_RESULTS)
 
 
-def two_numbers(number: float, language: str) -> str:
-    """Return the warning about a number that `number_twice` found."""
-    return (
+def noting_twin_numbers(history: History, language: str = "Clojure") -> History:
+    """Add a note if a number occurs both as 1 and as 1.0, which are not equal in this format."""
+    if (number := number_twice(history.operations)) is None:
+        return history
+    note = (
         f"{int(number)} and {number} are different values, as in {language}; if the system "
         "converts one to the other, make the client undo the conversion before it records them"
     )
+    return dataclasses.replace(history, warnings=[*history.warnings, note])
 
 
 def number_twice(operations: Iterable[Operation]) -> float | None:
-    """Find a number that occurs both as 1 and as 1.0, which are not equal in Clojure."""
+    """Find a number that occurs both as 1 and as 1.0."""
     numbers = {number for o in operations for number in _numbers([o.value, o.output])}
     found = [n for n in numbers if isinstance(n, Double) and int(n) in numbers]
     return min(found, default=None)

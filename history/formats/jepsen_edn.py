@@ -13,7 +13,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import lru_cache
 from itertools import islice
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
@@ -94,12 +94,11 @@ def read(
     start = start_of(file) if through is None else None
     unread = IgnoredFields()
     history = None if start is None else _read_natively(file, source, unread)
-    is_native = history is not None
     if history is None:
         if start is not None:
             file.seek(start)
-        history = _read(file, source, unread, through or iter)
-    history = split(history, keyed, partial(jepsen.as_in_knossos, may_have_floats=not is_native))
+        history = jepsen.noting_twin_numbers(_read(file, source, unread, through or iter))
+    history = split(history, keyed, jepsen.as_in_knossos)
     if not has_keys(history):
         history = replace(history, warnings=[*history.warnings, *unread.keys(source)])
     return history

@@ -82,9 +82,9 @@ def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None
         warnings.append(
             "the log contains no operations; history.edn in the same folder has all of them"
         )
-    if lines.is_oldest:
-        return split(history, keyed)
-    return split(history, keyed, partial(jepsen.as_in_knossos, may_have_floats=lines.has_floats))
+    if lines.has_floats:
+        history = jepsen.noting_twin_numbers(history)
+    return split(history, keyed) if lines.is_oldest else split(history, keyed, jepsen.as_in_knossos)
 
 
 def records(text: str, source: str | None, warnings: list[str]) -> Records:

@@ -235,7 +235,7 @@ def _meanings(
         if sort is None:
             return {text: text.strip() or None for text in found}
         if sort == "stamp":
-            return {text: _stamp(text) for text in found}
+            return {text: plain_value(text, ()) for text in found}
         if sort == "flag":
             return flags(found)
         typed = {text: line for text, line in found.items() if text not in words[sort]}
@@ -245,14 +245,6 @@ def _meanings(
 
     known = {sort: values(sort, found) for sort, found in spellings.items()}
     return [known[sort] for sort in sorts]
-
-
-def _stamp(text: str) -> Any:  # noqa: ANN401 - JSON
-    """Return a cell such as `[0, 17]` as a list. A recorder may use the column for something else."""
-    try:
-        return msgspec.json.decode(text, type=tuple[int | str, int])
-    except msgspec.DecodeError:
-        return text.strip() or None
 
 
 def _sort(name: str) -> str | None:

@@ -281,11 +281,6 @@ def _argument_and_result(value: Any, argument: Any, answer: Any) -> tuple[Any, A
 
 
 def _time(record: Record, clock: Clock) -> int | float | None:
-    if isinstance(text := record[clock.name], str) and not text.strip():
-        raise HistoryError(
-            f"{clock.name} is an empty string, expected a time, or null as the return time of an "
-            "operation without a response"
-        )
     try:
         return time_of(record[clock.name], clock.scale)
     except ValueError as why:

@@ -36,7 +36,10 @@ def time_of(value: Any, scale: int | None) -> int | float | None:  # noqa: ANN40
         number: int | float | None = value
         return number
     if isinstance(value, bool) or not isinstance(value, int | float) or not isfinite(value):
-        raise ValueError(f"{value!r} is not a time, expected a number or a date such as {_EXAMPLE}")
+        raise ValueError(
+            f"{value!r} is not a time, expected a number, a date such as {_EXAMPLE}, or null "
+            "as the return time of an operation without a response"
+        )
     return value if scale is None else int(Fraction(value) * scale)
 
 

@@ -203,7 +203,7 @@ HOSTILE = {
     "numbered fields": (sequence({1: 2}), "expected a map"),
     "no event": (sequence({"a": 2}), "no `type`"),
     "long text": (with_value(cbor2.dumps(cbor2.CBORTag(0, "1" * 100_000))), "expected CBOR"),
-    "JSON": (b'{"type": "invoke"}\n' * 3, "this is JSON"),
+    "JSON": (b'{"type": "invoke"}\n' * 3, r"begins with the byte 0x7b \('\{'\)"),
 }
 
 
