@@ -273,7 +273,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=10_000)
     parser.add_argument("--cpu", type=float, default=240, help="CPU seconds for each search")
     parser.add_argument("--shrink-cpu", type=float, default=60, help="CPU seconds for each shrink")
-    parser.add_argument("--check-cpu", type=float, default=50, help="CPU seconds for each check")
+    parser.add_argument("--check-cpu", type=float, default=90, help="CPU seconds for each check")
     parser.add_argument("--out", type=Path, default=Path("runs/fix-loop"))
     options = parser.parse_args()
     if unknown := [name for name in options.names if name not in names]:

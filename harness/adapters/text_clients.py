@@ -281,7 +281,7 @@ class CommandClient(_Client):
 
     def __init__(self, node: Node) -> None:
         self.node = node
-        self.served_by = None
+        self.served_by: Node | None = None
 
     def send(self, request: Sequence[object]) -> str:
         """Run a program with its arguments. Raises Unreachable if it could not be started."""
