@@ -67,8 +67,6 @@ class Probe:
         """The exchanges that explain the result or the failure."""
         self.early_writes: list[Exchange] = []
         """The writes up to the first that was read back. An election may have refused them."""
-        self.was_late = False
-        """Whether the first write that was read back had been missing in an earlier read."""
         self.failover_s = 0.0
         """The time in which the other nodes should have replaced a leader."""
         self._directory = directory
@@ -132,7 +130,6 @@ class Probe:
             reads = [await self.get(each.node, each.key, each.value) for each in writes]
             self.shown = [*latest, *reads[-len(latest) :]]
             if found := with_values(reads):
-                self.was_late = not with_values(reads[-len(latest) :])
                 return found[-1]
             self.require_alive()
         node = next((each.node for each in writes if each.reply is None), self.nodes[0])

@@ -53,18 +53,10 @@ _NO_REFUSAL: Final = (
     "gong could provoke no refusal of a write. Check that WRITTEN matches none, or the test will "
     "report a refused write as lost."
 )
-_APPLIED_LATE: Final = (
-    "Even that write was missing in the first read after its reply. A linearizable server "
-    "acknowledges a write only once reads find it, so let yours wait until it has applied the "
-    "write."
-)
-_IGNORED: Final = (
-    "--put must also replace a value, and reply only once it has done so. If the server ignores "
-    "repeated request IDs, use {nonce} for them."
-)
-_STOPPED: Final = (
-    "No node replied to the last reads, so the cluster has hung or is overloaded. Each request has "
-    "its own connection, so check that the server handles a connection that its client has closed."
+_LATER_WRITES: Final = (
+    "--put must also replace a value, and reply only once it has applied the write. If the server "
+    "ignores repeated request IDs, use {nonce} for them. Each request has its own connection, so "
+    "the server must handle a connection that its client has closed."
 )
 
 
@@ -185,12 +177,7 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     probe.shown = [*_one_per_node(created), *_one_per_node(reads or first_reads)]
     if not any(each in acknowledged for each in updated):
         probe.require_alive()
-        advice = _APPLIED_LATE if probe.was_late else _IGNORED
-        if not probe.may_be_ok(writes):
-            advice = "None was acknowledged, so the cluster may have lost its leader, or hung."
-        elif not replies_of(reads or first_reads):
-            advice = _STOPPED
-        raise TrialFailed(f"One write was read back, but later ones were not. {advice}")
+        raise TrialFailed(_about_later_writes(probe, writes, [*first_reads, *reads]))
     _require_shared_data(acknowledged, found)
     writers, readers = _servers_of(acknowledged), _servers_of(found)
     term = None
@@ -223,6 +210,18 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     if not refusals.has_one_from_a_server:
         lessons.notes.append(_NO_REFUSAL)
     return lessons
+
+
+def _about_later_writes(probe: Probe, writes: Sequence[Exchange], reads: Sequence[Exchange]) -> str:
+    """Say what happened, because the replies do not show why."""
+    node = (probe.may_be_ok(writes) or writes)[0].served_by
+    return (
+        "One write was read back, but later ones were not.\n"
+        f"  writes: {len(writes)} sent, {len(probe.may_be_ok(writes))} without an error\n"
+        f"  reads:  {len(reads)} sent, {len(replies_of(reads))} answered, "
+        f"{len(with_values(reads))} with the value\n"
+        f"{_LATER_WRITES}\nThe log of {node.name}: {probe.cluster.last_words(node.number)}"
+    )
 
 
 def _servers_of(exchanges: Iterable[Exchange]) -> list[Node]:

@@ -298,13 +298,13 @@ def test_a_refusal_that_only_a_candidate_gives_is_not_taken_for_an_absent_key(
 @pytest.mark.parametrize(
     ("style", "advice"),
     [
-        ("late", "until it has applied"),
-        ("once", "None was acknowledged"),
-        ("hangs", "has hung"),
+        ("late", "answered, 0 with the value"),
+        ("once", "sent, 0 without an error"),
+        ("hangs", "sent, 0 answered"),
         ("crashes", "exited unexpectedly"),
     ],
 )
-def test_the_advice_says_why_later_writes_were_not_read_back(init, style, advice):
+def test_the_message_says_how_later_writes_were_not_read_back(init, style, advice):
     assert advice in init(style, *HTTP, status=2)
 
 
