@@ -3,14 +3,16 @@
     python -m benchmarks.interfaces [--size 1000 ...] [--only REGEX] [--seed N] [--against COMMIT]
 
 A time is the CPU time of a whole process. The *floor* is the time that Python needs to decode the row's history with
-`json`. *Growth* is the factor for a tenfold input, between the last two sizes. It includes the start of the process, and
-so says little unless the smaller size is at least 100,000.
+`json`. *Growth* is the factor for a tenfold input, between the last two sizes that ran. It leaves out the start of the
+process, which is the row's time for a valid history of 100 operations. A row skips the sizes at which linear growth would
+take it past `--longest`.
 
 `--against` installs an earlier commit into `build/against`, and runs it on the same files. It also takes the path of a
 Python interpreter that has gong. A cell says so if a command reaches the limit, or ends with an unexpected status.
 """
 
 import argparse
+import gc
 import math
 import os
 import re
@@ -31,7 +33,16 @@ from gong.history.formats.saving import save
 
 _TITLE: Final = "Interface"
 _REPOSITORY: Final = Path(__file__).resolve().parent.parent
-_SIZES: Final = (1_000, 100_000, 1_000_000)
+_SIZES: Final = (1_000, 10_000, 100_000, 1_000_000)
+
+_TINY: Final = 100
+"""With so few operations, a command's time is that of its start."""
+
+_NOISE_S: Final = 0.02
+"""Two starts of one command differ by about this much, so a shorter time after the start gives no growth."""
+
+_SHORT_S: Final = 0.4
+"""A command that takes less runs twice, and the shorter time counts."""
 
 _WARM_UP: Final = 1_000
 """A first run on so many operations compiles the modules that a command imports."""
@@ -207,46 +218,77 @@ def python_of(against: str) -> str:
 
 class _Bench:
     def __init__(self, folder: Path, options: argparse.Namespace) -> None:
-        self._folder, self._options = folder, options
+        self._folder, self._options = folder.absolute(), options
+        self._folder.mkdir(parents=True, exist_ok=True)
         self._earlier = options.against and python_of(options.against)
-        self._history = cache(self._written)
+        self._floor = cache(self._floor_of)
 
-    def _written(self, name: str, size: int, *, is_wrong: bool) -> tuple[Path, float]:
-        """Return the path of a history without its extension, and its floor."""
-        stem = self._folder / f"{name.replace(' ', '-')}-{size}-{is_wrong}"
-        _HISTORIES[name](stem.with_suffix(".jsonl"), size, self._options.seed, is_wrong)
-        return stem, self._measure(sys.executable, ["-c", _FLOOR, "{}.jsonl"], stem).cpu_s
+    def _history(self, name: str, size: int, *, is_wrong: bool) -> Path:
+        """Return the path of a history without its extension, and write the history if it is missing."""
+        seed = self._options.seed
+        stem = self._folder / f"{name.replace(' ', '-')}-{size}-{seed}-{is_wrong}"
+        if not stem.with_suffix(".jsonl").exists():
+            unfinished = stem.with_suffix(".unfinished.jsonl")
+            _HISTORIES[name](unfinished, size, seed, is_wrong)
+            unfinished.rename(stem.with_suffix(".jsonl"))
+            gc.collect()
+        return stem
+
+    def _floor_of(self, stem: Path) -> float:
+        return self._measure(sys.executable, ["-c", _FLOOR, "{}.jsonl"], stem).cpu_s
 
     def _measure(self, python: str, command: Sequence[str], stem: Path) -> Measured:
         return measure(python, command, stem, self._options.limit)
 
-    def _run(self, python: str, row: Row, stem: Path) -> Measured:
+    def _run(self, python: str, row: Row, stem: Path, *, is_timed: bool = True) -> Measured:
         if row.before:
             self._measure(python, row.before, stem)
         accepted = row.accepted if python == sys.executable else ()
-        return self._measure(python, [*row.command, *accepted], stem)
+        run = partial(self._measure, python, [*row.command, *accepted], stem)
+        first = run()
+        if not is_timed or first.cpu_s > _SHORT_S:
+            return first
+        return min(first, run(), key=lambda one: one.cpu_s)
 
     def cells(self, row: Row, *, is_wrong: bool) -> tuple[float, list[str]]:
-        """Return the ratio to the floor at the largest size, and the row of the table."""
-        sizes = self._options.size
-        small, _ = self._history(row.history, _WARM_UP, is_wrong=is_wrong)
+        """Return the ratio to the floor at the largest size that ran, and the row of the table."""
+        stem = self._history(row.history, _WARM_UP, is_wrong=is_wrong)
         for python in filter(None, (sys.executable, self._earlier)):
-            self._run(python, row, small)
-        written = [self._history(row.history, size, is_wrong=is_wrong) for size in sizes]
-        found = [self._run(sys.executable, row, stem) for stem, _ in written]
-        stem, floor_s = written[-1]
-        last, growth = found[-1], ""
-        if len(sizes) > 1:
-            tenfolds = math.log10(sizes[-1] / sizes[-2])
-            growth = f"{(last.cpu_s / found[-2].cpu_s) ** (1 / tenfolds):.1f}"
-        ratio = last.cpu_s / floor_s
+            self._run(python, row, stem, is_timed=False)
+        tiny = self._history(row.history, _TINY, is_wrong=False)
+        start_s = self._run(sys.executable, row, tiny).cpu_s
+        found: dict[int, Measured] = {}
+        for size in self._options.size:
+            if len(found) > 1 and _expected_s(found, start_s, size) > self._options.longest:
+                break
+            stem = self._history(row.history, size, is_wrong=is_wrong)
+            found[size] = self._run(sys.executable, row, stem)
+        last = found[max(found)]
+        ratio = last.cpu_s / self._floor(stem)
         cells = [f"{row.name}, violation" if is_wrong else row.name]
-        cells += [_cell(one, is_wrong=is_wrong) for one in found]
-        cells += [f"{ratio:.1f}", growth, f"{last.peak_mb:,.0f} MB"]
+        cells += [_cell(one, is_wrong=is_wrong) for one in found.values()]
+        cells += ["skipped"] * (len(self._options.size) - len(found))
+        cells += [f"{ratio:.1f}", _growth(found, start_s), f"{last.peak_mb:,.0f} MB"]
         if self._earlier:
             earlier = self._run(self._earlier, row, stem)
             cells += [_cell(earlier, is_wrong=is_wrong), f"{last.cpu_s / earlier.cpu_s:.2f}"]
         return ratio, cells
+
+
+def _expected_s(found: dict[int, Measured], start_s: float, size: int) -> float:
+    """Return the time for `size` if it grows linearly from the largest size so far."""
+    largest = max(found)
+    return start_s + (found[largest].cpu_s - start_s) * size / largest
+
+
+def _growth(found: dict[int, Measured], start_s: float) -> str:
+    if len(found) == 1:
+        return ""
+    smaller, larger = list(found)[-2:]
+    before_s, after_s = found[smaller].cpu_s - start_s, found[larger].cpu_s - start_s
+    if min(before_s, after_s) < _NOISE_S:
+        return ""
+    return f"{(after_s / before_s) ** (1 / math.log10(larger / smaller)):.1f}"
 
 
 def _cell(found: Measured, *, is_wrong: bool) -> str:
@@ -262,6 +304,8 @@ def main() -> None:
     parser.add_argument("--only", default="", metavar="REGEX", help="the names of the rows")
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--limit", type=int, default=120, help="CPU seconds for each command")
+    parser.add_argument("--longest", type=int, default=30, help="expected CPU seconds of a size")
+    parser.add_argument("--keep", type=Path, metavar="FOLDER", help="for reusing the histories")
     parser.add_argument("--against", metavar="COMMIT")
     add_write_option(parser, _TITLE)
     options = parser.parse_args()
@@ -269,8 +313,9 @@ def main() -> None:
     columns = [_TITLE, *(f"{size:,}" for size in options.size), "Floors", "Growth", "Memory"]
     columns += ["Earlier", "Now / earlier"] if options.against else []
     results = []
+    gc.disable()  # collections would take most of the time in which a large history is generated
     with tempfile.TemporaryDirectory(prefix="interfaces-") as folder:
-        bench = _Bench(Path(folder), options)
+        bench = _Bench(options.keep or Path(folder), options)
         for row in rows():
             for is_wrong in (False, True) if row.has_verdict else (False,):
                 if re.search(options.only, f"{row.name}, violation" if is_wrong else row.name):
