@@ -10,7 +10,6 @@ from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.per_key.one_key import Found, check_key
-from gong.checker.linearizability.per_key.parallel import check_in_parallel
 from gong.checker.linearizability.search.coupled_keys import CoupledKeys
 from gong.checker.linearizability.search.general import OutOfBudget
 from gong.checker.linearizability.search.partition import effort, partition
@@ -56,8 +55,11 @@ class _Keys:
         if len(todo) > 1:
             todo.sort(key=lambda key: effort(self._parts[key]))
         if task.executor is not None and len(todo) > 1:
+            from gong.checker.linearizability.per_key import parallel  # noqa: PLC0415 - slow to import
+
             parts = [(key, self._parts[key]) for key in todo]
-            for judged in check_in_parallel(task.executor, parts, self._model, task.search, meter):
+            executor, model = task.executor, self._model
+            for judged in parallel.check_in_parallel(executor, parts, model, task.search, meter):
                 self._record(*judged)
             return
         for _ in range(2):

@@ -21,7 +21,6 @@ from gong.checker.linearizability.search.causes import explain, explain_briefly,
 from gong.checker.linearizability.search.coupled_keys import check_by_keys
 from gong.checker.linearizability.search.culprit import find_culprit
 from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
-from gong.checker.linearizability.search.guided import AdditiveSearch
 from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeSearch,
@@ -243,7 +242,9 @@ def search_natively(
 
 def search_with_guide(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
     """Let the exhaustive search take turns with one that treats the object as additive."""
-    additive = AdditiveSearch(exhaustive.problem, exhaustive.lowered)
+    from gong.checker.linearizability.search import guided  # noqa: PLC0415 - slow to import
+
+    additive = guided.AdditiveSearch(exhaustive.problem, exhaustive.lowered)
     try:
         return take_turns([Entry(exhaustive, is_complete=True), Entry(additive, 2)])
     except LimitReached as why:
