@@ -91,9 +91,10 @@ def _cell(found: Measured, bug: Bug, checker: str) -> str:
 
 def _commands(name: str, path: Path, options: argparse.Namespace) -> dict[str, list[str]]:
     check = [options.python, "-m", "gong", "check", str(path), "--model"]
-    commands = {"gong, class": [*check, f"{classes.__file__}:{name}"]}
-    if hasattr(steps, name):
-        commands["gong, `step`"] = [*check, f"{steps.__file__}:{name}"]
+    commands = {
+        "gong, class": [*check, f"{classes.__file__}:{name}"],
+        "gong, `step`": [*check, f"{steps.__file__}:{name}"],
+    }
     if options.porcupine:
         commands["Porcupine"] = [options.porcupine, str(path), name]
     return commands

@@ -20,6 +20,7 @@ from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.shrink.cut_down import cut_down_within
 from gong.checker.model import Model, defines
 from gong.checker.models.classes.model import class_model
+from gong.checker.models.locality import has_source
 from gong.checker.support.shrink_steps import Rule
 from gong.checker.support.user_code import place_of_definition
 from gong.checker.verdict import Counterexample, NotLinearizable, Undecided
@@ -76,7 +77,7 @@ def confirmed(
     started = perf_counter()
     is_class = class_model(model) is not None
     is_traced = _is_traced(unshrunk) or _is_traced(verdict.counterexample)
-    is_traced |= is_class and unshrunk is not None and bool(unshrunk.window)
+    is_traced |= unshrunk is not None and (is_class or has_source(model)) and _is_local(unshrunk)
     if is_traced and not verdict.counterexample.core:  # the verifier needs a core
         verdict = cut_down_within(_with_grace(meter), operations, verdict, model)
     found = verdict.counterexample
@@ -111,6 +112,11 @@ def confirmed(
 def _is_traced(found: Counterexample | None) -> bool:
     steps = () if found is None else (*found.steps, *found.window)
     return any(step.rule in (Rule.PART, Rule.ENTRIES) for step in steps)
+
+
+def _is_local(found: Counterexample) -> bool:
+    """Whether a proof rests on what `gong.checker.models.locality` has found in the source."""
+    return bool(found.window) or any(step.rule is Rule.VERSIONS for step in found.steps)
 
 
 def _is_watched(found: Counterexample) -> bool:

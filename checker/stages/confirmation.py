@@ -97,7 +97,7 @@ def shrink(decision: Decision, options: Options) -> Verdict:
 def _with_first_core(decision: Unshrunk, options: Options) -> NotLinearizable | None:
     """Return the verdict with a core that takes no search, or None if shrinking is the quicker way to one."""
     from gong.checker.linearizability.shrink.cut_down import cut_at_culprit
-    from gong.checker.models.classes.model import class_model
+    from gong.checker.models.locality import has_source
 
     task, verdict = decision.task, decision.verdict
     found = verdict.counterexample
@@ -105,7 +105,7 @@ def _with_first_core(decision: Unshrunk, options: Options) -> NotLinearizable | 
         return verdict
     is_plain = not found.window and found.rule == "search" and not defines(task.model, "overwrites")
     is_excerpt = bool(found.window) and found.window[0].rule is not Rule.PART
-    if not (is_plain and options.shrink) and not (is_excerpt and class_model(task.model)):
+    if not (is_plain and options.shrink) and not (is_excerpt and has_source(task.model)):
         return None
     with suppress(LimitReached, VariantError), limited(task.meter.rest()):
         whole = cut_at_culprit(_scope(task, decision.found), found, task.model)

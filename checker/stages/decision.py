@@ -217,6 +217,7 @@ def preload(model: Model, options: Options) -> None:
     """Import what the check of this model may need."""
     plan.preload(model)
     from gong.checker.linearizability.excerpts import later_results  # noqa: F401
+    from gong.checker.linearizability.search import guided  # noqa: F401
     from gong.checker.linearizability.shrink import cut_down  # noqa: F401
 
     if not options.allows_columns:
@@ -225,3 +226,4 @@ def preload(model: Model, options: Options) -> None:
         from gong.checker.input import model_mistakes, outside  # noqa: F401
         from gong.checker.linearizability import confirmation  # noqa: F401
         from gong.checker.linearizability.user_models import searches  # noqa: F401
+        from gong.checker.models.source import fields, keys  # noqa: F401

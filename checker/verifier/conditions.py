@@ -11,7 +11,7 @@ from math import inf
 from typing import Final
 
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Several, State
-from gong.checker.models.watching.locality import StatesShown, keys_of
+from gong.checker.models.locality import Locality
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.values import token
 from gong.checker.verifier import additions
@@ -175,9 +175,9 @@ class RemainingHistory:
         return all(n % 1 == 0 for n in numbers) and sum(abs(int(n)) for n in numbers) <= 2**53
 
     def _declared_states(self, action: Action) -> list[State]:
-        """Return the state after `action` if the source of a class or the model's declarations determine it."""
-        shown = StatesShown(self.model, (item.action for item in self.items.values()))
-        if (state := shown.after(action, self.initial)) is not None:
+        """Return the state after `action` if the model's source or its declarations determine it."""
+        shown = Locality(self.model, (item.action for item in self.items.values()))
+        if (state := shown.state_after(action, self.initial)) is not None:
             states: list[State] = [state]
         elif self.model.overwrites(action):
             states = [self.model.step(self.initial, action)]
@@ -217,8 +217,8 @@ class RemainingHistory:
         return self._of_other_keys(stay)
 
     def _of_other_keys(self, stay: set[int]) -> set[int]:
-        """Return the calls of a class that touch nothing which a remaining call can read."""
-        found = keys_of(self.model, (item.action for item in self.items.values()))
+        """Return the calls of a user's model that touch nothing which a remaining call can read."""
+        found = Locality(self.model, (item.action for item in self.items.values())).keys
         keys = {} if found is None else dict(zip(self.items, found, strict=True))
         read = {key for index, key in keys.items() if index in stay}
         return set() if None in read else {index for index, key in keys.items() if key not in read}

@@ -18,8 +18,8 @@ For linearizability, the verifier trusts:
   with `step` for the operations of the core and a sample of the others;
 - for the rule `ENTRIES`, that a call does not depend on entries which it was not seen to read, if it has the same
   effect on the plain class without them, and the proof that a method changes nothing (`gong.checker.models.watching`);
-- for the rules `VALUES`, `AFTER` and `VERSIONS` with a class, the proofs from its source that a call touches only one key,
-  that a result shows the whole object, and that a number never falls (`gong.checker.models.watching.locality`);
+- for the rules `VALUES`, `AFTER` and `VERSIONS` with a user's model, the proofs from its source that a call touches only one
+  key, that a result shows the whole object, and that a number never falls (`gong.checker.models.locality`);
 - for a class, the proof that a read does not see the order of a dictionary (`gong.checker.models.classes.iterations`);
 - for trusted stamps, which shards have batches (`gong.checker.stamps`);
 - the soundness arguments in `gong.checker.linearizability.shrink.deletions`.

@@ -17,7 +17,7 @@ from itertools import combinations, permutations, product
 from typing import Final, NamedTuple
 
 from gong.checker.model import UNKNOWN, Model
-from gong.checker.models.watching.locality import rising_values
+from gong.checker.models.locality import Locality
 from gong.checker.values import token
 from gong.checker.verifier.items import Item
 
@@ -48,10 +48,10 @@ def is_contradiction(core: Sequence[Item], everything: Sequence[Item], model: Mo
 
 
 def has_fallen(core: Sequence[Item], everything: Sequence[Item], model: Model) -> bool:
-    """The same for an ordinary class."""
-    for values in rising_values(model, [item.action for item in everything]).values():
+    """The same for a user's model."""
+    for values in Locality(model, (item.action for item in everything)).rising_values().values():
         shown = {i.index: n for i, n in zip(everything, values, strict=True) if n is not None}
-        pairs = permutations((item for item in core if item.index in shown), 2)
+        pairs = permutations((item for item in core if item.is_required and item.index in shown), 2)
         if any(a.end < b.call and shown[a.index] > shown[b.index] for a, b in pairs):
             return True
     return False

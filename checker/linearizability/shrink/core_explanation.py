@@ -30,7 +30,7 @@ from gong.checker.linearizability.shrink.counting import effect
 from gong.checker.linearizability.shrink.shrinker import Core
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.models.watching.locality import keys_of
+from gong.checker.models.locality import Locality
 from gong.checker.support.shrink_steps import PartKind, Rule
 from gong.checker.values import scalars, token
 from gong.checker.verdict import Counterexample
@@ -153,7 +153,8 @@ def _scope(core: Core, model: Model, part: Sequence[Operation], shown: tuple[obj
     begun = [step.operation for step in core.steps if step.rule in BEGINNINGS]
     last = next((o for o in part if begun and o.index == begun[-1]), None)
     kept, is_by_key = set(core.operations), any(step.rule is Rule.VALUES for step in core.steps)
-    keys = keys_of(model, (model.action(o) for o in part if o.index in kept)) if is_by_key else None
+    actions = (model.action(o) for o in part if o.index in kept)
+    keys = Locality(model, actions).keys if is_by_key else None
     return Scope(
         entry=keys[0] if keys and len(set(keys)) == 1 else None,
         elements=next((step.elements for step in core.steps if step.elements is not None), ()),

@@ -26,6 +26,7 @@ from gong.checker.linearizability.shrink.work import Facts, Work
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.classes.model import class_model
+from gong.checker.models.locality import has_source
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verdict import Counterexample, NotLinearizable
 from gong.history import Operation, Outcome
@@ -94,16 +95,14 @@ def cut_down_within(
             share = check_meter.part(2 if keeps_half else 1)
             # The calls on other keys cannot be at fault, and would make each state large.
             kept = {i for step in verdict.counterexample.window for i in step.keep or ()}
-            own = (
-                [one for one in part if one.index in kept] if kept and class_model(model) else part
-            )
+            own = [one for one in part if one.index in kept] if kept and has_source(model) else part
             faulty = find_faulty_writes(own, model, culprit, share)
         is_known = faulty is not None or verdict.is_confirmed
         is_explained = is_known and class_model(model) is not None
         work = _EXPLAINED_WORK_MAX if is_explained else SHRINKING_WORK_MAX
         # No search of the whole object has finished for these proofs, so none could shrink them.
         rules = {step.rule for step in verdict.counterexample.steps}
-        if Rule.ENTRIES in rules or (Rule.VERSIONS in rules and class_model(model)):
+        if Rule.ENTRIES in rules or (Rule.VERSIONS in rules and has_source(model)):
             verdict = replace(
                 verdict, counterexample=replace(verdict.counterexample, is_brief=False)
             )

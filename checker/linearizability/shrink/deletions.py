@@ -140,8 +140,8 @@ def state_after(work: Work, operation: Operation, facts: Facts) -> State | Unsur
     if is_optional(operation) or isinstance(work.initial, CountState):
         return knowledge.UNSURE
     action = facts.action(operation)
-    shown = facts.shown.after(action, work.initial)
-    state = shown or knowledge.determined_state(facts.model, action)
+    shown = facts.locality.state_after(action, work.initial)
+    state = knowledge.determined_state(facts.model, action) if shown is None else shown
     if isinstance(state, Unsure):
         return (
             _set_after(work, action, facts)

@@ -34,7 +34,7 @@ from gong.checker.linearizability.shrink.recheck import Violation, find_violatio
 from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
 from gong.checker.model import ILLEGAL, Model
 from gong.checker.models.built_in import is_built_in
-from gong.checker.models.classes.model import class_model
+from gong.checker.models.locality import has_source
 from gong.checker.models.source.projection import Projection, Traces
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verdict import Counterexample
@@ -131,8 +131,8 @@ class _Shrinker:
     def begin(self, found: Counterexample) -> bool:
         """Take the first, large steps. Return False if no violation could be confirmed."""
         if found.window:
-            # The excerpt of a class has been refuted before, and no other beginning is likely to be easier.
-            self._try(found.window, share=1 if class_model(self._facts.model) else _SHARE)
+            # The excerpt of a user's model has been refuted before, and no other beginning is likely to be easier.
+            self._try(found.window, share=1 if has_source(self._facts.model) else _SHARE)
         culprit = (found.operation,)
         hinted = tuple(index for index in found.operations if index in self._facts.originals)
         # A search needs nothing after the operation at which it got stuck. An engine's violation

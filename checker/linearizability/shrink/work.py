@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from gong.checker.linearizability.shrink import knowledge
 from gong.checker.model import Action, Model, State
 from gong.checker.models.built_in import traits_of
-from gong.checker.models.watching.locality import Key, StatesShown, keys_of
+from gong.checker.models.locality import Key, Locality
 from gong.history import Operation, Outcome
 
 
@@ -56,14 +56,14 @@ class Facts:
 
     @cached_property
     def keys(self) -> dict[int, Key | None] | None:
-        """For a class, the only key that each operation can touch; see `keys_of`."""
-        keys = keys_of(self.model, map(self.action, self.originals.values()))
+        """For a user's model, the only key that each operation can touch; see `Locality.keys`."""
+        keys = self.locality.keys
         return None if keys is None else dict(zip(self.originals, keys, strict=True))
 
     @cached_property
-    def shown(self) -> StatesShown:
-        """For a class, the states that results determine."""
-        return StatesShown(self.model, map(self.action, self.originals.values()))
+    def locality(self) -> Locality:
+        """What the source of a user's model proves."""
+        return Locality(self.model, map(self.action, self.originals.values()))
 
     def is_observer(self, operation: Operation) -> bool:
         """Whether the rule `OBSERVERS` may delete the operation."""

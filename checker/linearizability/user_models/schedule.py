@@ -1,6 +1,6 @@
 """Decide one object of a user's model with several searches, because each is hopeless for some models.
 
-A class whose keys are independent is `split` before any search, and the rest applies to each key.
+A model whose keys are independent is `split` before any search, and the rest applies to each key.
 The live search goes first, and `nearby` looks for a violation wherever it is stuck. If neither decides, the rows of
 `_ALONE` run one after another, and then those of `_IN_TURNS` take turns (`gong.checker.linearizability.search.turns`).
 
@@ -36,6 +36,7 @@ from gong.checker.linearizability.user_models.split import Split, independent_ke
 from gong.checker.model import Model, as_written
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.classes.model import ClassModel
+from gong.checker.models.locality import has_source
 from gong.checker.models.source.projection import Projection
 from gong.history import Operation
 
@@ -101,7 +102,7 @@ _IN_TURNS: Final = (
         share=lambda s: 4 if s.solo.by_entries.is_promising else 1,
         waits=2,
     ),
-    _InTurns(_Form.CLASS, lambda s: [s.nearby], share=4),  # prover
+    _InTurns(_Form.ANY, lambda s: [s.nearby], share=4),  # prover
 )
 """Those that usually decide soonest are first. The exhaustive search joins them."""
 
@@ -119,7 +120,7 @@ def _form_of(model: Model) -> _Form:
 
 def _may_be_cut(problem: Problem, meter: Meter) -> bool:
     """Whether the source may allow checking a part of the history. An excerpt is not cut any further."""
-    return _form_of(problem.table.model) is _Form.CLASS and not meter.is_excerpt
+    return has_source(problem.table.model) and not meter.is_excerpt
 
 
 def _split_first(

@@ -1,7 +1,7 @@
-"""Check each key of a class by itself, if its source proves that each call touches only one key.
+"""Check each key of a user's model by itself, if its source proves that each call touches only one key.
 
 Such keys are separate objects, so the history has an order if and only if each key has one (locality: Herlihy & Wing
-1990, theorem 1). No verdict rests on this module alone. The merged order is replayed on the whole class, and a
+1990, theorem 1). No verdict rests on this module alone. The merged order is replayed on the whole model, and a
 violation begins with the rule `VALUES`, which the verifier checks.
 
 The live search first goes through all keys, but only as far as the earliest response at which it has been stuck. The
@@ -26,7 +26,7 @@ from gong.checker.linearizability.search.wing_gong import SearchAccepted, Search
 from gong.checker.linearizability.user_models.finders.live.search import LiveSearch
 from gong.checker.linearizability.user_models.provers.nearby import Nearby
 from gong.checker.linearizability.witness import interleave
-from gong.checker.models.watching.locality import Key, keys_of
+from gong.checker.models.locality import Key, Locality
 from gong.checker.support.progress import note_reached
 from gong.checker.support.shrink_steps import Rule, Step
 
@@ -46,15 +46,19 @@ def independent_keys(problem: Problem) -> list[_Numbers] | None:
         return None
     model, actions = problem.table.model, problem.table.actions
     kinds = list(dict.fromkeys(problem.classes))
-    samples = {actions[kind].f: actions[kind] for kind in kinds}  # these rule out most classes
-    if None in (keys_of(model, samples.values()) or [None]):
+    live = problem.classes[: problem.live_count]
+    samples = {actions[kind].f: actions[kind] for kind in live}  # these rule out most models
+    if None in (Locality(model, samples.values()).keys or [None]):
         return None
-    keys = keys_of(model, (actions[kind] for kind in kinds))
-    if keys is None or None in keys:
+    keys = Locality(model, (actions[kind] for kind in kinds)).keys
+    if keys is None:
         return None
     key_of, parts = dict(zip(kinds, keys, strict=True)), dict[Key | None, _Numbers]()
     for number, kind in enumerate(watched(problem.classes)):
         parts.setdefault(key_of[kind], []).append(number)
+    # A call without a key changes nothing, so no order needs one whose outcome is unknown.
+    if None in parts and parts.pop(None)[0] < problem.live_count:
+        return None
     return list(parts.values()) if len(parts) > 1 else None
 
 

@@ -7,6 +7,7 @@ from functools import cache, partial
 from types import FunctionType, MethodType
 from typing import Final
 
+from gong.checker.model import Action
 from gong.checker.models.source.symbols import Lazy, Symbol
 from gong.checker.models.source.terms import ATOMS, Data
 from gong.checker.support.records import field_names, fields_of
@@ -67,6 +68,8 @@ def is_concrete(value: Data) -> bool:
         return True
     if kind is dict:
         return is_concrete(tuple(value.values()))
+    if kind is Action:
+        return is_concrete((value.value, value.output))
     if issubclass(kind, CONTAINERS):
         return ATOMS.issuperset(map(type, value)) or all(map(is_concrete, value))
     if kind is slice:

@@ -46,7 +46,7 @@ class Constant:
 
 
 class Variable(Struct, frozen=True):
-    """The state, or the current element of the comprehension at this depth."""
+    """The state, or the current element of the comprehension at this depth. Below 0, it is a part of the action."""
 
     depth: int
 

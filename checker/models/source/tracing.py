@@ -83,7 +83,7 @@ def trace(model: Model, actions: Sequence[Action]) -> list[tuple[Path, ...]]:
     if model.nondeterministic:
         raise UntraceableError("the model is nondeterministic")
     reasons = []
-    for is_divided in (_is_tuple_or_record, is_record, lambda _: False):
+    for is_divided in (is_tuple_or_record, is_record, lambda _: False):
         try:
             return traced(StepTracer(model, is_divided), actions)
         except UntraceableError as why:
@@ -103,7 +103,8 @@ def traced(tracer: "StepTracer", actions: Sequence[Action]) -> list[tuple[Path, 
         raise UntraceableError(f"it cannot follow {what}{_place(why, tracer.model)}") from None
 
 
-def _is_tuple_or_record(kind: type) -> bool:
+def is_tuple_or_record(kind: type) -> bool:
+    """Whether the parts of such a state can be separate unknowns."""
     return kind is tuple or is_record(kind)
 
 
@@ -116,7 +117,8 @@ def _place(error: BaseException, model: Model) -> str:
     return "" if file is None or line is None else f" ({place_at(file, line)})"
 
 
-def _parts(value: Data) -> list[Data]:
+def parts_of(value: Data) -> list[Data]:
+    """Return the items of a tuple, or the fields of a record."""
     return list(value) if type(value) is tuple else list((fields_of(value) or {}).values())
 
 
@@ -146,6 +148,7 @@ class StepTracer:
         step, initial = self.model.step, self.model.initial
         if not is_users(step) or (rewritten := self._rewrite(step)) is None:
             raise UnsupportedConstruct("a `step` whose source is missing")
+        self._wholes.clear()  # those of an earlier call are gone, and their identities are free
         self._next_state(initial, initial)
         state = self._divided(initial, STATE)
 
@@ -162,7 +165,7 @@ class StepTracer:
         return paths
 
     def _has_parts(self, value: Data) -> bool:
-        return self._is_divided(type(value)) and bool(_parts(value))
+        return self._is_divided(type(value)) and bool(parts_of(value))
 
     def _divided(self, initial: Data, term: Term) -> Data:
         """Return a state of the shape of `initial`, with symbols in its fields."""
@@ -170,7 +173,7 @@ class StepTracer:
             return Symbol(self, term)
         parts = [
             self._divided(part, Application(terms.field, (term, Constant(at))))
-            for at, part in enumerate(_parts(initial))
+            for at, part in enumerate(parts_of(initial))
         ]
         whole = tuple(parts) if type(initial) is tuple else terms.make_record(type(initial), *parts)
         self._wholes[id(whole)] = term
@@ -182,10 +185,10 @@ class StepTracer:
             if kind_of(state) is not None:
                 raise UnsupportedConstruct("a state that can be changed")
             return self.term(state)
-        if type(state) is not type(initial) or len(_parts(state)) != len(_parts(initial)):
+        if type(state) is not type(initial) or len(parts_of(state)) != len(parts_of(initial)):
             raise UnsupportedConstruct("a state whose form changes")
         parts = [
-            self._next_state(*pair) for pair in zip(_parts(state), _parts(initial), strict=True)
+            self._next_state(*pair) for pair in zip(parts_of(state), parts_of(initial), strict=True)
         ]
         if id(state) in self._wholes:
             return self._wholes[id(state)]
@@ -254,7 +257,7 @@ class StepTracer:
             )
         parts = [
             self.term(one, is_nested=True)
-            for one in (value if kind in CONTAINERS else _parts(value))
+            for one in (value if kind in CONTAINERS else parts_of(value))
         ]
         if kind not in CONTAINERS:
             self._classes.add(kind)

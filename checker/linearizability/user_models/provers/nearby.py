@@ -1,7 +1,7 @@
 """Look for a violation near the response at which the live search is stuck, without the history before it.
 
 An *excerpt* has only the calls on the suspect's key (the rule `VALUES`), or begins after a result that shows the
-whole object (`AFTER`). `gong.checker.models.watching.locality` says where a class allows that. The suspect only
+whole object (`AFTER`). `gong.checker.models.locality` says where a model allows that. The suspect only
 chooses the excerpts. Each is searched exhaustively, and the verifier repeats the deletions and the search.
 
 Two results in which a rising number falls (`VERSIONS`) need no search, however many outcomes are unknown.
@@ -27,7 +27,7 @@ from gong.checker.linearizability.search.lowering import NativeRun, NativeSearch
 from gong.checker.linearizability.search.prepare import Problem, prepare
 from gong.checker.linearizability.search.wing_gong import SearchStuck
 from gong.checker.model import Action, Restarted, State
-from gong.checker.models.watching.locality import Key, StatesShown, keys_of, rising_values
+from gong.checker.models.locality import Locality
 from gong.checker.stamps import first_regression, stamp_of
 from gong.checker.support.shrink_steps import Rule, Step
 from gong.history import Operation, Outcome
@@ -74,21 +74,18 @@ class Nearby:
         return [self._problem.table.actions[kind] for kind in self._problem.classes]
 
     @cached_property
-    def _keys(self) -> list[Key | None] | None:
-        return keys_of(self._model, self._actions)
-
-    @cached_property
-    def _shown(self) -> StatesShown:
-        return StatesShown(self._model, self._problem.table.actions)
+    def _locality(self) -> Locality:
+        return Locality(self._model, self._problem.table.actions)
 
     @cached_property
     def _falls(self) -> list[tuple[float, Refuted]]:
-        """For each rising attribute, the first result in which it has fallen, and the rank of that response."""
+        """For each rising number, the first result in which it has fallen, and the rank of that response."""
         if self._native is None:
             return []
         falls = []
-        for name, values in rising_values(self._model, self._actions).items():
-            pairs = zip(self._problem.operations, values, strict=True)
+        live = self._problem.operations[: self._problem.live_count]
+        for name, values in self._locality.rising_values().items():
+            pairs = zip(live, (values[kind] for kind in self._problem.classes), strict=False)
             stamped = [structs.replace(o, stamp=(name, n)) for o, n in pairs if n is not None]
             if (fall := first_regression(stamped)) is not None:
                 falls.append((_end_of(fall.later), self._fallen(name, *fall)))
@@ -96,8 +93,8 @@ class Nearby:
 
     def _fallen(self, name: str, earlier: Operation, later: Operation) -> Refuted:
         lines = [(one, self._model.describe(self._model.action(one))) for one in (earlier, later)]
-        summary = f"self.{name} fell from {stamp_of(earlier)[1]} to {stamp_of(later)[1]}"
-        reason = f"Both results show self.{name}, and the methods only add to it."
+        summary = f"{name} fell from {stamp_of(earlier)[1]} to {stamp_of(later)[1]}"
+        reason = f"Both operations show {name}, and the model only adds to it."
         found = counterexample_of(Anomaly.NO_VALID_ORDER, later.key, summary, lines, reason)
         key = Step(rule=Rule.KEY, operation=later.index, key=later.key)
         steps = key, Step(rule=Rule.VERSIONS, keep=found.operations)
@@ -119,15 +116,17 @@ class Nearby:
 
     def _excerpts(self, suspect: int) -> Iterator[_Excerpt]:
         operations, actions = self._problem.operations, self._actions
-        if self._keys is not None and (key := self._keys[suspect]) is not None:
-            few = [one for one, its in zip(operations, self._keys, strict=True) if its == key]
+        keys, kinds = self._locality.keys, self._problem.classes
+        if keys is not None and (key := keys[kinds[suspect]]) is not None:
+            few = [one for one, kind in zip(operations, kinds, strict=True) if keys[kind] == key]
             keep = tuple(sorted(one.index for one in few))
             yield few, self._model.initial, Step(rule=Rule.VALUES, keep=keep), -inf
+        initial = self._model.initial
         showing = (
             (operations[number], state)
-            for number in reversed(range(suspect if self._shown.is_possible else 0))
+            for number in reversed(range(suspect if self._locality.may_show_states else 0))
             if (operations[number].return_ or 0) < operations[suspect].call
-            and (state := self._shown.after(actions[number], self._model.initial)) is not None
+            and (state := self._locality.state_after(actions[number], initial)) is not None
         )
         for passed, (first, state) in enumerate(islice(showing, _BEGINNINGS[-1] + 1)):
             if passed in _BEGINNINGS:

@@ -229,7 +229,7 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.checker.models.watching.entries",
         "gong.checker.models.watching.watcher",
         # The verifier trusts this for the rules VALUES and AFTER with a class.
-        "gong.checker.models.watching.locality",
+        "gong.checker.models.locality",
         "gong.checker.verdict",
         "gong.checker.verifier.known_models",
         "gong.checker.verifier.facts",

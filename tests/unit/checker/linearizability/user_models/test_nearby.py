@@ -1,9 +1,9 @@
-"""A late violation of a class is proved by the operations near it, and its certificate verifies."""
+"""A late violation of a user's model is proved by the operations near it, and its certificate verifies."""
 
 import pytest
 from msgspec import structs
 
-from benchmarks.everyday import classes
+from benchmarks.everyday import classes, steps
 from benchmarks.everyday.histories import CASES, history_of
 from gong.checker import NotLinearizable, model_of
 from gong.checker.formal import check
@@ -125,9 +125,9 @@ def test_a_revision_that_falls_is_proved_by_two_results(completed, tmp_path):
 
 def test_the_verifier_rejects_a_fall_that_a_negative_amount_explains():
     history = one_by_one(("read", None, 0), ("add", -1, None), ("read", None, -1))
-    steps = Step(rule=Rule.KEY, operation=2), Step(rule=Rule.VERSIONS, keep=(0, 2))
+    forged = Step(rule=Rule.KEY, operation=2), Step(rule=Rule.VERSIONS, keep=(0, 2))
     core = CoreEvidence(
-        operations=(0, 2), steps=steps, is_minimal=True, found_by="", found=(), explanation=""
+        operations=(0, 2), steps=forged, is_minimal=True, found_by="", found=(), explanation=""
     )
     flaw = flaw_of_core(history, model_of(classes.Counter), core, 100)
     assert "do not contradict" in flaw.reason
@@ -166,3 +166,31 @@ def test_an_excerpt_is_explained_although_its_check_takes_much_of_the_allowance(
     with explaining_with(Explaining(needs_core=False)):
         verdict = check(history, model_of(classes.Stream))
     assert "read returned [60, 59]" in verdict.counterexample.explanation
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "rule"), [("Map", Rule.VALUES), ("Bank", Rule.AFTER), ("Stream", Rule.VERSIONS)]
+)
+def test_a_step_gets_the_proofs_of_a_class(name, rule, tmp_path):
+    case = next(one for one in CASES if one.kind.__name__ == name)._replace(operations=1000)
+    found = confirmed(history_of(case, "lost", 0), getattr(steps, name), tmp_path, shrink=False)
+    assert rule in [step.rule for step in found.steps]
+    assert len(found.core) < 30
+
+
+class Lying(steps.Counter):
+    """Its `action` gives an operation with an unknown outcome a result."""
+
+    def action(self, operation):
+        return structs.replace(super().action(operation), output=operation.output or 0)
+
+
+def test_an_operation_that_need_not_have_taken_effect_proves_no_fall():
+    history = one_by_one(("add", 1, None), ("read", None, 1), ("read", None, None))
+    history[2] = structs.replace(history[2], outcome=Outcome.UNKNOWN, return_=None)
+    forged = Step(rule=Rule.KEY, operation=2), Step(rule=Rule.VERSIONS, keep=(1, 2))
+    core = CoreEvidence(
+        operations=(1, 2), steps=forged, is_minimal=True, found_by="", found=(), explanation=""
+    )
+    assert "do not contradict" in flaw_of_core(history, Lying(), core, 100).reason
