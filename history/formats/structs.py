@@ -5,6 +5,7 @@ Go and serde's `tag` write the name as a field, and Go often as the number of a 
 """
 
 import re
+from functools import lru_cache
 from typing import Any, Final
 
 from gong.history.schema.fields import NAME, plain
@@ -17,6 +18,7 @@ _NAMES: Final = (*NAME, "kind", "type", "opcode", "opkind", "inputtype", "reques
 _WORD_START: Final = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
+@lru_cache(maxsize=1024)  # each record has the same few names
 def snake_case(name: str) -> str:
     """Return `compare_and_swap` for `CompareAndSwap`."""
     return re.sub(r"\W", "_", _WORD_START.sub("_", name)).lower()

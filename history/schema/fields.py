@@ -6,6 +6,7 @@ are understood in any spelling (`clientId`, `TYPE`). All remaining fields are ig
 """
 
 from collections.abc import Iterable
+from functools import lru_cache
 from itertools import product
 from typing import Any, Final, NamedTuple
 
@@ -94,6 +95,7 @@ ARGUMENT_LISTS: Final = frozenset(_words("args arguments inputs params parameter
 """Names for a list of arguments. A list with one item stands for that argument."""
 
 
+@lru_cache(maxsize=1024)  # each record has the same few names
 def plain(name: str) -> str:
     """Normalise a name by converting it to lower case and removing separators."""
     return "".join(filter(str.isalnum, name)).lower()
