@@ -27,6 +27,8 @@ _PLAIN: Final = frozenset({str, int, type(None)})
 
 _SCALARS: Final = frozenset({str, int, float})
 
+_SEQUENCES: Final = (list, tuple)
+
 ELLIPSIS: Final = "…"
 """What `show` writes in place of the middle of a long value."""
 
@@ -50,6 +52,8 @@ class Wrapped:
 
 NOT_A_NUMBER: Final = Token("number", "NaN")
 
+_BOOLEANS: Final = Token("boolean", False), Token("boolean", True)
+
 
 class IncomparableError(OperationError):
     """A value in an operation is not hashable, so it cannot be compared with other values."""
@@ -69,12 +73,12 @@ def token(value: Value) -> Hashable:
     if isinstance(value, float):
         return value if value == value else NOT_A_NUMBER  # noqa: PLR0124  # a test for NaN
     if isinstance(value, bool):
-        return Token("boolean", value)
-    if isinstance(value, list | tuple):
+        return _BOOLEANS[value]
+    if isinstance(value, _SEQUENCES):
         is_plain = _PLAIN.issuperset(map(type, value))
         return Token("list", tuple(value if is_plain else map(token, value)))
     if isinstance(value, dict):
-        pairs = ((token(name), token(item)) for name, item in value.items())
+        pairs = zip(map(token, value), map(token, value.values()), strict=True)
         return Token("object", frozenset(pairs))
     if isinstance(value, set | frozenset):
         return Token("set", frozenset(token(item) for item in value))

@@ -20,6 +20,7 @@ from gong.checker.linearizability.shrink.core_explanation import (
     with_faulty_writes,
 )
 from gong.checker.linearizability.shrink.deletions import apply
+from gong.checker.linearizability.shrink.explaining import current_explaining
 from gong.checker.linearizability.shrink.faulty_writes import find_faulty_writes
 from gong.checker.linearizability.shrink.shrinker import Core, shrink
 from gong.checker.linearizability.shrink.work import Facts, Work
@@ -40,6 +41,9 @@ _EXPLAINED_WORK_MAX: Final = 1_000_000
 """The same for a class whose faulty write is known, or whose violation is confirmed. Its updates cannot be
 deleted, and each deleted read makes the next check harder.
 """
+
+_UPDATES_MAX: Final = 200
+"""No one reads a core with more updates."""
 
 _DESCRIBING_WORK: Final = 200_000
 """The work for comparing the culprit of a core with what a user's model expects."""
@@ -106,12 +110,21 @@ def cut_down_within(
             verdict = replace(
                 verdict, counterexample=replace(verdict.counterexample, is_brief=False)
             )
-        else:
+        elif not (verdict.is_confirmed and _stays_long(part, verdict.counterexample, model)):
             with limited(meter := check_meter.rest().allowing(work)):
                 verdict = _cut_down(part, verdict, model, meter, taken)
     if faulty is None:
         return verdict
     return replace(verdict, counterexample=with_faulty_writes(verdict.counterexample, faulty))
+
+
+def _stays_long(part: list[Operation], found: Counterexample, model: Model) -> bool:
+    """Whether shrinking could only delete reads between hundreds of updates, and no certificate would gain from that."""
+    if current_explaining().needs_core or found.is_brief or not has_source(model):
+        return False
+    facts, start = Facts(model, part), next(o.call for o in part if o.index == found.operation)
+    updates = sum(one.call < start and not facts.is_observer(one) for one in part)
+    return updates > _UPDATES_MAX and facts.keys is None and not facts.locality.may_show_states
 
 
 def cut_at_culprit(

@@ -93,23 +93,21 @@ class Parameters:
         self._by_name = [one.name for one in all_of if one.kind is Parameter.KEYWORD_ONLY]
         self._has_named_rest = len(self._listed) < len(all_of)
         self._is_positional = not self._by_name
+        self._plain_names = {plain(name): name for name in signature.parameters}
         self._fitting: set[tuple[object, ...]] = set()
         """The numbers and names of arguments that are known to fit."""
         self.are_none: Final = not all_of
         self.signature: Final = None if signature is _ANY_ARGUMENTS else signature
 
     def unpacked(self, value: Value, key: Value) -> Value:
-        """Return the usual form of a value that is the whole request of a Go or Rust test.
+        """Return the usual form of a value for which `is_request` holds.
 
-        Any other value is returned unchanged. The fields of a request fill the parameters of the same names.
-        The other fields must be unset, or be the key.
+        The fields of a request fill the parameters of the same names. The other fields must be unset, or be the key.
         """
-        if not self.is_request(value):
-            return value
         data = named(value, is_enum=self._name != UNNAMED)[1]
         if not isinstance(data, dict):
             return data
-        names = {plain(name): name for name in self._signature.parameters}
+        names = self._plain_names
         takes_whole = self._is_single and (bool(data) or self._needs_one)
         if takes_whole and names.keys().isdisjoint(map(plain, data)):
             return data if name_field(value) is None else value

@@ -5,6 +5,7 @@ and a recording in memory keep some of them. The recorded result shows which for
 """
 
 import dataclasses
+import marshal
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set as AbstractSet
 from contextlib import suppress
@@ -161,6 +162,8 @@ def _items_match(result: Sequence[Value], like: list[Value]) -> bool | None:
         return False
     if len(like) > _SHORT and _OWN_TOKENS.issuperset(map(type, chain(result, like))):
         return list(result) == like
+    if len(like) > _SHORT and _are_identical(result, like):
+        return True
     for item, other in zip(result, like):  # noqa: B905 - for speed
         if type(item) is type(other) and type(item) in _EXACT:
             if item != other:
@@ -168,6 +171,14 @@ def _items_match(result: Sequence[Value], like: list[Value]) -> bool | None:
         elif not (found := plain_match(item, other)):
             return found
     return True
+
+
+def _are_identical(result: Value, like: Value) -> bool:
+    """Whether nested built-in values have the same types and contents, which `marshal` finds without a loop in Python."""
+    try:
+        return marshal.dumps(result, 2) == marshal.dumps(like, 2)
+    except ValueError:  # another class, or a cycle
+        return False
 
 
 def _converted(result: Value, like: Value) -> Value:

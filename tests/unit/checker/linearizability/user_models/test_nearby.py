@@ -194,3 +194,16 @@ def test_an_operation_that_need_not_have_taken_effect_proves_no_fall():
         operations=(1, 2), steps=forged, is_minimal=True, found_by="", found=(), explanation=""
     )
     assert "do not contradict" in flaw_of_core(history, Lying(), core, 100).reason
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("needs_core", [True, False])
+def test_hundreds_of_updates_are_shrunk_only_for_a_certificate(needs_core, monkeypatch):
+    shrunk = []
+    monkeypatch.setattr(cut_down, "shrink", lambda *given: shrunk.append(given))
+    calls = [("offer", n, None) if n % 2 else ("poll", None, n - 1) for n in range(1, 300)]
+    with explaining_with(Explaining(needs_core=needs_core)):
+        verdict = check(one_by_one(*calls, ("peek", None, 7)), model_of(classes.Queue))
+    assert verdict.is_confirmed
+    assert "299" in verdict.counterexample.explanation
+    assert bool(shrunk) == needs_core
