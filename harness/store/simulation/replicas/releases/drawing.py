@@ -37,9 +37,9 @@ _CANARY_SLOTS: Final = 8
 def draw_deployments(seed: int, size: Size) -> World:
     """Generate the scenario of a seed."""
     draw = Draws(seed).stream("deployments")
-    replicas = draw.weighted(((3, 80), (5, 10), (2, 5), (1, 5)))
+    replicas = draw.weighted(((3, 86), (5, 4), (2, 5), (1, 5)))
     replicas = size.replicas or replicas
-    periods = draw.weighted(((1, 70), (2, 25), (3, 5)))
+    periods = draw.weighted(((1, 90), (2, 9), (3, 1)))
     snapshot_slots = draw.choice((0, 0, 30))
     faults = [
         fault

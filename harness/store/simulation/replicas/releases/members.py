@@ -40,11 +40,11 @@ from gong.node.settings import Snapshots, Timing
 _READS_EVERY: Final = 8
 
 _NEAR: Final = 80 * MS
-_QUIET: Final = 16
+_QUIET: Final = 32
 """Unless a fault is near, only one in this many calls is made. Calls take most of a run's time."""
 
 
-_TIMING: Final = Timing(tick_ms=20, election_timeout_ticks=6, heartbeat_ticks=2)
+_TIMING: Final = Timing(tick_ms=30, election_timeout_ticks=4, heartbeat_ticks=2)
 
 
 def on_simulated_hosts() -> AbstractContextManager[None]:

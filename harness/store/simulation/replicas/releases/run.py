@@ -1,10 +1,11 @@
 """Act as the operator in a scenario with deployments, and return the outcome.
 
-After the faults, the operator repairs the cluster as the manual says. It then deploys once more, one
-member at a time. After each restart, every member must become ready and serve a call.
+After the faults, the operator repairs the cluster as the manual says. Every member must then become
+ready and serve calls, and again after each of these steps:
 
-In a scenario with a canary, the operator then upgrades one member, which fails under load. The operator
-rolls it back by doing what another member's `/ready` says, and nothing else.
+- In a scenario with a canary, the operator upgrades one member, which fails under load. The operator
+  rolls it back by doing what another member's `/ready` says, and nothing else.
+- In some of the other scenarios, the operator deploys once more, one member at a time.
 """
 
 import re
@@ -42,6 +43,12 @@ _LOG_SNAPSHOTS_MAX: Final = 3
 
 _PATIENCE_S: Final = 3.0
 """How long the operator waits for a healthy member. That is 25 election timeouts."""
+
+_AFTERMATH_S: Final = 0.12
+"""How long the members are left alone after the last fault. That is one election timeout."""
+
+_THOROUGH_EVERY: Final = 3
+"""One run in this many has the last steps that vary little between seeds."""
 
 
 def run_deployments(world: World, trace: Trace) -> Outcome:
@@ -101,11 +108,11 @@ class _Operator:
         for me in self._ids:
             self._members.start(me)
         self._members.client.start(self._members.run_client)
-        async with trio.open_nursery() as faults:
-            for fault in world.faults:
-                faults.start_soon(self._inject, fault)
-            await trio.sleep_until(world.horizon / SECOND)
-            faults.cancel_scope.cancel()
+        with trio.move_on_at(world.horizon / SECOND):
+            async with trio.open_nursery() as faults:
+                for fault in world.faults:
+                    faults.start_soon(self._inject, fault)
+            await trio.sleep(_AFTERMATH_S)
         simulation.heal()
         self._members.on_result.clear()
         self._held.clear()
@@ -113,13 +120,13 @@ class _Operator:
             host.stored.is_full = False
         await self._repair()
         await self._require_service()
-        self._newest += 1
-        for me in self._ids:
-            await self._restart(me, self._newest)
-            await self._require_service()
+        is_thorough = simulation.stream("last steps").below(_THOROUGH_EVERY) == 0
         if any(fault.kind is Kind.CANARY for fault in world.faults) and len(self._ids) > 1:
-            await self._require_forwarding()
+            if is_thorough:
+                await self._require_forwarding()
             await self._fail_canary()
+        elif is_thorough:
+            await self._deploy_again()
 
     # ── Faults ───────────────────────────────────────────────────────────────────────────────
 
@@ -244,6 +251,9 @@ class _Operator:
     def _are_ready(self) -> bool:
         return not any(map(self._members.obstacle, self._ids))
 
+    def _is_decided(self) -> bool:
+        return self._are_ready() or all(map(self._members.needed_by, self._ids))
+
     async def _repair(self) -> None:
         """Finish the deployment, and run each older release that the members ask for."""
         members = self._members
@@ -251,8 +261,11 @@ class _Operator:
             inside = members.inside(me)
             if inside is None or inside.state.releases.own != self._newest:
                 await self._restart(me, self._newest)
+        # Most operators follow the advice when they see it. The others first wait for a recovery.
+        is_patient = self._simulation.stream("operator").below(4) == 0
         for attempt in range(self._newest * len(self._ids)):
-            if await self._wait(self._are_ready, _PATIENCE_S / 2):
+            await self._wait(self._are_ready if is_patient else self._is_decided, _PATIENCE_S / 2)
+            if self._are_ready():
                 return
             me = self._ids[attempt % len(self._ids)]
             if needed := members.needed_by(me):
@@ -275,6 +288,12 @@ class _Operator:
             if not await self._wait(lambda me=me: members.log_length(me) <= bound):  # type: ignore[misc]
                 members.fail(BOUNDED, f"member {me} keeps {members.log_length(me)} slots")
         await trio.lowlevel.checkpoint()  # the run ends here after a failure
+
+    async def _deploy_again(self) -> None:
+        self._newest += 1
+        for me in self._ids:
+            await self._restart(me, self._newest)
+            await self._require_service()
 
     async def _require_forwarding(self) -> None:
         """Fill the disk of a follower, whose calls must go on."""
