@@ -188,8 +188,12 @@ class Releases:
 
     @property
     def can_vouch(self) -> bool:
-        """Whether this member has certainly never executed the calls that it has skipped."""
-        return self.behind_at > 0 and self.cleanly_stopped == self.needed
+        """Whether this member has certainly never executed the calls that it has skipped.
+
+        Only the calls of the release in force can be dropped. A member that returns to an older
+        release is outdated, so it saves those calls without the session that voids its statement.
+        """
+        return self.behind_at > self.began_in and self.cleanly_stopped == self.needed
 
     def statement(self, me: int, members: Sequence[int]) -> bytes | None:
         """Return this member's `_Unexecuted`, if it is true and the log lacks it."""

@@ -111,7 +111,8 @@ class Starting:
         offers = self._state.offers
         # Under load, a member catches up only after its release has begun. A peer's snapshot has
         # shown that its class can load the object.
-        if self._machine.has_peer_snapshot and self._begins_release():
+        may_begin = offers.is_joining or self._can_peer_execute()
+        if self._machine.has_peer_snapshot and may_begin and self._begins_release():
             return
         if offers.is_joining:
             return
@@ -120,6 +121,12 @@ class Starting:
         changed = self._machine.configuration
         if changed is None or changed.slot < releases.behind_at:
             self._propose(releases.statement(offers.me, offers.members()))
+
+    def _can_peer_execute(self) -> bool:
+        """Otherwise the skipped calls may have to be dropped, which a new release would prevent."""
+        state = self._state
+        present = (it for it in state.offers.others() if not state.shortage.is_absent(it))
+        return state.releases.in_force in map(state.offers.release_of, present)
 
     def _begins_release(self) -> bool:
         """Work towards this member's release, and return False if there is nothing to wait for."""

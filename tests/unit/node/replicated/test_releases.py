@@ -56,6 +56,16 @@ def test_a_member_that_returns_before_the_last_statement_is_needed(overtaking):
     assert after_statements([b"?absent 3", CALL], overtaking=overtaking) == [(1, True)] * 2
 
 
+def test_no_member_vouches_for_calls_that_an_outdated_member_could_save():
+    releases = ObjectState(Calls(Notes), 2).releases
+    releases.cleanly_stopped = 1
+    releases.take(1, b'#{"type":"begin","release":1}')
+    releases.note_call(2)
+    assert releases.statement(1, MEMBERS)
+    releases.take(3, releases.beginning())
+    assert releases.statement(1, MEMBERS) is None
+
+
 def test_an_offer_has_the_key_without_which_gong_0_10_would_excuse_no_member():
     announcement = Offers(Calls(Notes), 1, Roster(1, lambda: MEMBERS)).due()
     assert "#excusing" in msgspec.json.decode(announcement)["offer"]["required"]
