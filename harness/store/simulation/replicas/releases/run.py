@@ -3,9 +3,9 @@
 After the faults, the operator repairs the cluster as the manual says. Every member must then become
 ready and serve calls, and again after each of these steps:
 
+- In some scenarios, the operator deploys once more, one member at a time.
 - In a scenario with a canary, the operator upgrades one member, which fails under load. The operator
   rolls it back by doing what another member's `/ready` says, and nothing else.
-- In some of the other scenarios, the operator deploys once more, one member at a time.
 """
 
 import re
@@ -121,12 +121,12 @@ class _Operator:
         await self._repair()
         await self._require_service()
         is_thorough = simulation.stream("last steps").below(_THOROUGH_EVERY) == 0
+        if is_thorough:
+            await self._deploy_again()
         if any(fault.kind is Kind.CANARY for fault in world.faults) and len(self._ids) > 1:
             if is_thorough:
                 await self._require_forwarding()
             await self._fail_canary()
-        elif is_thorough:
-            await self._deploy_again()
 
     # ── Faults ───────────────────────────────────────────────────────────────────────────────
 
