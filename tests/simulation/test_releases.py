@@ -22,11 +22,11 @@ FOUND_BY = {
     "execute-old-calls": (1, RIGHT_RELEASE),
     "drop-by-majority": (1, NOT_DROPPED),
     "excuse-late-absence": (1, NOT_DROPPED),
-    "ignore-back": (53, NOT_DROPPED),
-    "forward-in-flight-again": (61, AT_MOST_ONCE),
-    "never-ready": (1, ENDS),
+    "ignore-back": (133, NOT_DROPPED),
+    "forward-in-flight-again": (153, AT_MOST_ONCE),
+    "never-ready": (5, ENDS),
     "outdated-keeps-log": (3, BOUNDED),
-    "use-stale-object": (11, NOT_DROPPED),
+    "use-stale-object": (35, "UnsupportedError in the code"),
     "advise-plain-rollback": (3, ENDS),
     "full-disk-rejects": (3, FORWARDS),
 }
@@ -58,10 +58,36 @@ def test_a_run_repeats():
     assert run(world_of(13)) == run(world_of(13))
 
 
-def results(*faults):
-    """Return the time and the text of each outcome that a member gets while the faults last."""
+def test_a_member_that_has_returned_to_its_old_release_rejoins_after_an_upgrade():
+    outcome = run(world_of(19))
+    assert outcome.failure is None
+    assert "older-release-needed" in outcome.effects
+
+
+def test_a_peers_snapshot_does_not_make_an_upgrade_of_all_members_need_the_operator():
+    assert "older-release-needed" not in run(world_of(17)).effects
+
+
+def with_faults(seed, *faults):
     numbered = tuple(Fault(number=number, **fault) for number, fault in enumerate(faults))
-    world = structs.replace(world_of(1), replicas=3, faults=numbered, horizon=4 * SECOND)
+    return structs.replace(world_of(seed), replicas=3, faults=numbered)
+
+
+def test_a_stale_object_is_found_in_a_member_that_has_missed_the_canary():
+    world = with_faults(
+        3,
+        {"kind": Kind.TRANSFER, "at": 400 * MS, "target": 1},
+        {"kind": Kind.ISOLATE, "at": 500 * MS, "target": 3, "until": 1300 * MS},
+        {"kind": Kind.CANARY, "at": 900 * MS, "target": 1},
+        {"kind": Kind.TRANSFER, "at": 1900 * MS, "target": 1},
+    )
+    assert run(world).failure is None
+    assert run(structs.replace(world, mutant="use-stale-object")).failure.rule == NOT_DROPPED
+
+
+def results(*faults):
+    """Return the time and the text of each outcome that a member gets in the first four seconds."""
+    world = structs.replace(with_faults(1, *faults), horizon=4 * SECOND)
     trace = Trace(is_kept=True)
     assert run(world, trace=trace).failure is None
     done = (each for each in trace.events if each.kind == "done" and each.host != "client 101")
