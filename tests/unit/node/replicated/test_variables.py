@@ -199,7 +199,8 @@ async def test_a_new_queue_in_place_of_a_used_one_ends_the_alarm(notes):
 
 
 async def test_a_declared_variable_is_not_searched_for_changes(notes):
-    head = "class Rows(list):\n  reads = 0\n  def __iter__(self):\n    Rows.reads += 1\n    return iter(())"
+    counting = "def __iter__(self): Rows.reads += 1; return iter(())"
+    head = f"class Rows(list):\n  reads = 0\n  {counting}"
     log = Log(notes("", "pass"), size=1)
     log.start(1, notes(f"{head}\nTABLE = Rows()", "len(TABLE)"), caches=["TABLE", "reads"])
     log.call(1, "put", "a")
