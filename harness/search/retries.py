@@ -276,7 +276,10 @@ class Retry:
             )
         else:
             names = first_names(self.changed_variables if self.has_own_environment else ())
-            note = f"this shell differs from the run's in {names}; if the bug needs those, this is no fix"
+            note = (
+                f"this shell differs from the run's in {names}; if the bug needs those, this is "
+                "no fix"
+            )
         return [note] if names else []
 
     def measured(self) -> list[str]:

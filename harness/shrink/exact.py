@@ -221,7 +221,9 @@ def read_parts(
     failure = locate_failure(run, history, result.as_json())
     requests = sorted(read_requests(run), key=lambda each: each.end_s)
     began = first_response(history.operations, changes)
-    calls_hit = [each for each in faults_of(history) if "ids" in each.value]
+    # A fault may have waited for its call until after the load, but it cannot start then.
+    load_end = began + (result.seconds or inf) * NS_PER_S
+    calls_hit = [f for f in faults_of(history) if "ids" in f.value and f.start < load_end]
     result = replace(
         result, fault_times=[_at_call(t, calls_hit, began) for t in result.fault_times]
     )
