@@ -61,7 +61,7 @@ _LATE_LEADER: Final = (
     f"therefore cannot aim a fault at the end of an election. {_LOG_ROLES}"
 )
 _NO_LEADER: Final = (
-    "The replies do not show which node leads, so the test cannot aim faults at the leader or at "
+    "The replies do not show which node leads, so a search cannot aim faults at the leader or at "
     f"elections. {_LOG_ROLES}"
 )
 

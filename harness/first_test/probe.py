@@ -154,7 +154,8 @@ class Probe:
         if not replies_of(writes):
             return (
                 f"No node replied to a write. Check --api, which is {self.requests.api}, that "
-                "{port} or {address} is the port for clients, and the list of peers in --command."
+                "{port} or {address} is the port for clients, and the list of peers in --command. "
+                "If those are right, the server hangs, perhaps after a request during its start."
             )
         silent = [each.node.name for each in writes if each.reply is None]
         if len(silent) == 1:

@@ -50,13 +50,13 @@ def may_log_roles(nodes: Sequence[Node]) -> bool:
     return len(nodes) >= 3 and any(re.search(f"(?i){_GAIN}", _logged(node)) for node in nodes)
 
 
-async def find_roles(probe: Probe, *, leader: Node | None) -> Roles | None:
+async def find_roles(probe: Probe, *, leader: Node | None, within_s: float) -> Roles | None:
     """Watch a failover in a cluster that has served a write, and that is unusable afterwards.
 
     `leader` is the only node that serves writes or reads, if there is one. gong sends no request
     meanwhile, so the new leader's phrase does not depend on a client's write.
     """
-    cluster, nodes, failover_s = probe.cluster, probe.cluster.places, probe.failover_s
+    cluster, nodes = probe.cluster, probe.cluster.places
     first = [_logged(node) for node in nodes]
     own = [[each for each in _phrases(_GAIN, log) if len(_in(each, first)) == 1] for log in first]
     old = leader.number - 1 if leader else own.index(max(own, key=len))
@@ -64,10 +64,13 @@ async def find_roles(probe: Probe, *, leader: Node | None) -> Roles | None:
         return None
 
     cluster.pause(nodes[old].number)
-    await trio.sleep(failover_s)
-    second = [_logged(node) for node in nodes]
-    # The others may win in turns, for example because each leader waits for the paused node.
-    gains = [each for each in own[old] if len(_in(each, second)) > 1]
+    gains, second, failover_s = list[str](), first, 0.0
+    while not gains and failover_s < within_s:  # it may take much longer than the first election
+        await trio.sleep(probe.failover_s)
+        failover_s += probe.failover_s
+        second = [_logged(node) for node in nodes]
+        # The others may win in turns, for example because each leader waits for the paused node.
+        gains = [each for each in own[old] if len(_in(each, second)) > 1]
     if not gains:
         return None
     gains.sort(key=lambda gain: len(_in(gain, second)))

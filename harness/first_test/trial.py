@@ -130,8 +130,8 @@ class Trial:
                 if not await _stores(probe, node, size, lessons):
                     lessons.value_bytes_max = longest
                     lessons.notes.append(
-                        f"A value of {size:,} bytes did not come back whole, or got other replies "
-                        "than short ones, so the test sends shorter values, with which fewer "
+                        f"A value of {size:,} bytes got another reply than a short one, or did "
+                        "not come back whole, so the test sends shorter values, with which fewer "
                         "writes can be torn. If the server should take it, fix the server or the "
                         "patterns, and delete `value_bytes_max`."
                     )
@@ -143,11 +143,13 @@ class Trial:
             first = await probe.begin(ELECTION_S)
             write = await probe.put(first.node, new_key())
             served = {"writes": write.served_by, "reads": first.served_by, None: None}
-            lessons.roles = await find_roles(probe, leader=served[lessons.leader_serves])
+            lessons.roles = await find_roles(
+                probe, leader=served[lessons.leader_serves], within_s=ELECTION_S
+            )
 
 
 async def _stores(probe: Probe, node: Node, size: int, lessons: Lessons) -> bool:
-    """Return whether a value of this size gets the usual replies, and comes back whole."""
+    """Return whether a value of this size is acknowledged as usual, and comes back whole."""
     # A node may apply a write after its reply, and a follower only at the next heartbeat.
     for pause_s in PAUSE_S / 4, PAUSE_S, probe.replication_s:
         write = await probe.put(node, new_key(), "X" * (size - len(trial_value(0))))
@@ -158,7 +160,11 @@ async def _stores(probe: Probe, node: Node, size: int, lessons: Lessons) -> bool
             continue
         await trio.sleep(pause_s)
         read = await probe.get(node, write.key, write.value)
-        if read.has_value and matches_any(lessons.found, replies_of([read])):
+        if read.has_value and read.reply:
+            if not matches_any(lessons.found, [read.reply]):  # a long value may have its own form
+                short = write.value.rstrip("X")
+                reply = read.reply.replace(write.value, short)
+                lessons.found += f"|{pattern_of([reply], values=[short])}"
             return True
     return False
 

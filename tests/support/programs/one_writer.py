@@ -43,17 +43,19 @@ def campaign():
 
 def hold_elections():
     """Replace a silent leader, as long as a majority of the three nodes shows signs of life."""
-    role, was_whole = None, False
+    role = first = None
+    limit_s = 8 if OPTIONS.style == "elects-slowly" else 1
     while True:
         access(f"alive{OPTIONS.id}", str(time.monotonic()))
-        alive = [n for n in "123" if time.monotonic() - float(access(f"alive{n}") or 0) < 1]
+        alive = [n for n in "123" if time.monotonic() - float(access(f"alive{n}") or 0) < limit_s]
         if access("elected") not in alive and alive[0] == OPTIONS.id:
             role = "candidate"
             print(f"n{OPTIONS.id} is starting a leader election", flush=True)  # noqa: T201
-            if len(alive) > 1:
+            if len(alive) > 1 and not first:
                 access("elected", OPTIONS.id)
-        was_whole |= len(alive) == 3
-        is_unstable = OPTIONS.style == "elects-in-turns" and was_whole and len(alive) == 2
+        if OPTIONS.style == "elects-in-turns" and len(alive) == 3:
+            first = first or access("elected")
+        is_unstable = first and first not in alive and len(alive) == 2
         if is_unstable and alive[int(2 * time.monotonic()) % 2] == OPTIONS.id:
             access("elected", OPTIONS.id)
         new_role = "leader" if access("elected") == OPTIONS.id else "follower"
@@ -178,6 +180,8 @@ class Http(BaseHTTPRequestHandler):
             return 200, ODD if OPTIONS.style == "odd" else "OK"
         if OPTIONS.style == "unsized":
             return 200, value or ""
+        if OPTIONS.style == "bulk" and len(value or "") > 20:
+            value = f"bulk {value}"
         return (200, value) if value else (404, "no such key")
 
 

@@ -119,7 +119,9 @@ def test_a_stale_follower_does_not_pass_a_test_that_knows_no_reply_for_an_absent
     assert "404 no such key" in result["reason"]
 
 
-@pytest.mark.parametrize(("style", "longest"), [("plain", 16_000), ("short", 100)])
+@pytest.mark.parametrize(
+    ("style", "longest"), [("plain", 16_000), ("bulk", 16_000), ("short", 100)]
+)
 def test_values_are_as_long_as_the_server_allows(init, style, longest):
     assert ("1,000 bytes" in init(style, *HTTP, "--nodes", "1")) == (style == "short")
     result = run("--rate", "200", "--time-limit", "6", "--seed", "1")
@@ -139,9 +141,10 @@ def test_the_roles_of_a_server_that_elects_are_learned_from_its_log(init, monkey
     assert run("--faults", "pause-leader", "--rate", "30", "--time-limit", "8")["leader_changes"]
 
 
-def test_a_server_that_elects_both_other_nodes_in_turns_shows_its_roles_too(init, monkeypatch):
+@pytest.mark.parametrize("style", ["elects-in-turns", "elects-slowly"])
+def test_a_server_that_elects_late_or_repeatedly_shows_its_roles_too(init, monkeypatch, style):
     monkeypatch.setattr(Probe, "candidacy_s", 3)
-    init("elects-in-turns", *HTTP)
+    init(style, *HTTP)
     assert 'r"is now leader|is now follower"' in Path("t.py").read_text()
 
 
