@@ -195,7 +195,8 @@ def offering_reader(files: Sequence[str], cause: type[Exception]) -> Iterator[No
             raise
         from gong.harness.cli.skeleton import skeleton_for  # noqa: PLC0415 - only for a refusal
 
-        if skeleton := skeleton_for(files[0], was_loaded=cause is not HistoryError):
+        model = context.params.get("model_name") if context else None
+        if skeleton := skeleton_for(files[0], was_loaded=cause is not HistoryError, model=model):
             shared[_OFFERED] = True
             error.add_note(skeleton)
         raise

@@ -11,6 +11,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
+from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES, find_model
 from gong.harness.cli.skeleton_fields import Layout
 from gong.harness.formatting.text import visible
 from gong.history import HistoryError
@@ -37,7 +38,7 @@ _FOR_RECORDS: Final = "import gong\ndef read(path):\n    for line, r in gong.rec
 _FOR_TEXT: Final = "def read(path):\n    for line, text in enumerate(open(path), 1):"
 
 
-def skeleton_for(file: str, *, was_loaded: bool) -> str | None:
+def skeleton_for(file: str, *, was_loaded: bool, model: str | None) -> str | None:
     """Return the advice, if the layout of this file may be the reason why gong has refused it."""
     if not Path(file).is_file():  # a pipe cannot be read again
         return None
@@ -55,13 +56,24 @@ def skeleton_for(file: str, *, was_loaded: bool) -> str | None:
     if sample and all(isinstance(record, dict) for record in sample):
         if name is not None and not _is_own_layout(sample, was_loaded=was_loaded):
             return None
-        layout = Layout(sample)
+        layout = Layout(sample, _operations_of(model))
         return _skeleton(_FOR_RECORDS, "r", layout.examples(), layout)
     is_list = re.match(r"\s*\[\s*\[|\[[^{\s]", head) is not None
     if name is not None and not is_list:  # a damaged file
         return None
     lines = [line for line in head.split("\n") if line.strip()]
-    return _skeleton(_FOR_TEXT, "text", [f"{line}\n" for line in lines[:_LINES_MAX]], Layout([]))
+    return _skeleton(
+        _FOR_TEXT,
+        "text",
+        [f"{line}\n" for line in lines[:_LINES_MAX]],
+        Layout([], _operations_of(model)),
+    )
+
+
+def _operations_of(model: str | None) -> Sequence[str]:
+    """A user's model is not loaded for this, because that runs its code."""
+    name = ALIASES.get(model or "kv", model or "kv")
+    return find_model(name).operations if name in BUILT_IN_NAMES else ()
 
 
 def _is_own_layout(sample: Sequence[Record], *, was_loaded: bool) -> bool:

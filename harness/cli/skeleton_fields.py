@@ -31,11 +31,15 @@ _HINTS: Final = {
     "type": '"invoke", and then "ok", "fail" (no effect) or "info" (unknown, as after a timeout)',
     "outcome": '"ok" (also for "not found"), "fail" (no effect) or "info" (unknown)',
     "process": "the client, or str(line) if a completed operation has none",
-    "f": 'such as "get", "put", "append", "cas" or "delete"',
+    "f": "the name of the operation in the model",
     "key": "None if there is only one object",
+    "value": "the argument, or a list of several",
+    "output": 'the result; None for "not found"',
+    "return": "None if the outcome is unknown, as after a timeout",
+}
+_OF_CAS: Final = {
     "value": "the argument; [old, new] for a cas, where old is None for an absent key",
     "output": 'the result; None for "not found", and True or False for a cas',
-    "return": "None if the outcome is unknown, as after a timeout",
 }
 _ALWAYS_HINTED: Final = ("value", "output", "return")
 """The parts whose field may have the right name and still the wrong form."""
@@ -48,15 +52,20 @@ _OF_EVENTS: Final = (
 class Layout:
     """The fields of some records, with the values that each of them has."""
 
-    def __init__(self, records: Sequence[Record]) -> None:
-        self._records = records
+    def __init__(self, records: Sequence[Record], operations: Sequence[str]) -> None:
+        """`operations` are those of the model, or none if they are unknown."""
+        self._records, self._operations = records, operations
+        names = ", ".join(f'"{name}"' for name in operations)
+        self._hints = _HINTS | ({"f": f"such as {names}"} if names else {})
+        if "cas" in operations:
+            self._hints |= _OF_CAS
         self._values: dict[_Path, list[Any]] = {}
         for record in records:
             for path, value in _leaves(record):
                 self._values.setdefault(path, []).append(value)
-        kinds = self._named(fields.TYPE)
-        self._type = _only([p for p in kinds if "invoke" in map(meaning_of, self._values[p])])
-        self._f = _only(self._named(fields.NAME) or [p for p in kinds if p != self._type])
+        self._type = _only([path for path in self._values if self._has_event_types(path)])
+        named = [path for path in self._named(fields.NAME) if path != self._type]
+        self._f = _only(named or [p for p in self._named(fields.TYPE) if p != self._type])
         self._used: set[_Path] = set()
 
     def examples(self) -> list[Record]:
@@ -76,6 +85,12 @@ class Layout:
         """Yield the lines of the statement, without its indentation."""
         argument = self._of_side(fields.ARGUMENT, is_result=False)
         result = self._of_side(fields.ANSWER, is_result=True)
+        if (
+            self._named(fields.CALL)
+            and not self._named(fields.RETURN)
+            and self._has(result, int, float)
+        ):
+            result = None  # beside `invoke`, the field `response` may be the time of the return
         parts = {
             "process": self._code(_only(self._named(fields.PROCESS))),
             "f": self._operation(),
@@ -95,13 +110,13 @@ class Layout:
         if unused and self._used:
             yield f"# Not used yet: {', '.join(unused[:_CODES_MAX])}"
         if is_cas:
-            yield f"f = {parts['f']}" + (f"  # {_HINTS['f']}" if "..." in parts["f"] else "")
+            yield f"f = {parts['f']}" + (f"  # {self._hints['f']}" if "..." in parts["f"] else "")
             parts["f"] = "f"
         yield "yield {"
         yield '    "line": line,'
         for part, code in parts.items():
             has_hint = part in _HINTS and ("..." in code or part in _ALWAYS_HINTED)
-            yield f'    "{part}": {code},' + (f"  # {_HINTS[part]}" if has_hint else "")
+            yield f'    "{part}": {code},' + (f"  # {self._hints[part]}" if has_hint else "")
         yield "}"
 
     def _is_cas(self, *, has_spare_fields: bool) -> str | None:
@@ -110,10 +125,15 @@ class Layout:
         if named := [code for code in codes if _name(code) == "cas"]:
             return f"f == {named[0]!r}"
         has_codes = any(_name(code) not in _NAMED for code in codes)
-        return 'f == "cas"' if has_codes and has_spare_fields else None
+        return (
+            'f == "cas"' if has_codes and has_spare_fields and "cas" in self._operations else None
+        )
 
-    def _has(self, path: _Path | None, kind: type) -> bool:
-        return any(isinstance(value, kind) for value in self._values.get(path or (), ()))
+    def _has_event_types(self, path: _Path) -> bool:
+        return {*map(meaning_of, self._codes(path))} - {None} > {"invoke"}
+
+    def _has(self, path: _Path | None, *kinds: type) -> bool:
+        return any(isinstance(value, kinds) for value in self._values.get(path or (), ()))
 
     def _of_events(self) -> dict[str, str]:
         assert self._type is not None
@@ -135,7 +155,7 @@ class Layout:
 
     def _operation(self) -> str:
         codes = self._codes(self._f) if self._f else []
-        known = {code: code for code in codes if _name(code) in _NAMED}
+        known = {code: code for code in codes if code is None or _name(code) in _NAMED}
         return self._translated(self._f, known) if self._f else "..."
 
     def _result(self, path: _Path | None) -> str:

@@ -108,7 +108,7 @@ class Dialect:
 
     def field_name(self, word: str) -> str:
         """Return the records' name for the field that gong calls `word`."""
-        called = {"process": self._processes, "f": self._names}.get(word)
+        called = {"process": self._processes, "f": self._names or self._types}.get(word)
         return called[0] if called else dict(self._ours).get(word, word)
 
     def _shared(self, record: Record, spare: list[str]) -> Record:

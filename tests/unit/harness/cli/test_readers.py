@@ -286,3 +286,19 @@ def test_a_result_with_parts_gets_a_skeleton(gong, model):
     code, _, err = gong("check", "h.json", *model)
     assert code == 254
     assert "def read(path):" in err
+
+
+def test_a_field_that_may_be_the_return_time_is_not_taken_for_the_result(gong):
+    Path("own").write_text('{"kind": "read", "invoke": 3, "response": 4, "value": 1}')
+    assert '"output": ...,' in gong("check", "own").err
+
+
+def test_calls_and_returns_are_recognised_in_a_field_of_any_name(gong):
+    Path("own").write_text('{"action": "call", "who": 1}\n{"action": "return", "who": 1}')
+    assert "\"type\": {'call': 'invoke', 'return': ...}[r['action']]" in gong("check", "own").err
+
+
+def test_the_hints_of_a_skeleton_name_the_operations_of_the_model(gong):
+    Path("own").write_text(json.dumps(flat(0, 1, "a", "") | {"queue size": 1}))
+    err = gong("check", "own", "--model", "fifo-queue").err
+    assert ('"enqueue"' in err, "cas" in err) == (True, False)
