@@ -395,7 +395,7 @@ class Tally:
 
     def _notes(self, places: Mapping[str | None, str]) -> Iterator[Found]:
         """Yield the notes of a search that no single run has decided."""
-        if self.runs and not self.faults:
+        if self.runs and not (self.faults or self.checks_fix):
             yield hint("no run injected a fault")
         if self._known.count == self.runs > 0:
             yield hint("every run had a known failure, which may have hidden others")
