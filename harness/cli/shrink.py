@@ -186,8 +186,8 @@ def _recurrence(result: Mapping[str, Any]) -> str | None:
         return None
     found = Recurrence(**result["recurrence"])
     return (
-        f"in {found.failed} of {count_of(found.runs, 'run')} with new schedules, so the check "
-        f"of a fix needs {found.runs_needed:,}"
+        f"under {found.failed} of {count_of(found.runs, 'new schedule')}, so the check "
+        f"of a fix needs {found.runs_needed:,} runs"
     )
 
 

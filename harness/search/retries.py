@@ -255,7 +255,7 @@ class Retry:
     def _rarity(self) -> str:
         if not (runs := self.recurrence.runs):
             return "`gong shrink` has not measured how often the failure recurs"
-        return f"{self.recurrence.failed} of {count_of(runs, 'such run')} had failed before the fix"
+        return f"the failure recurred in {self.recurrence.failed} of {count_of(runs, 'run')}"
 
     def announcements(self) -> list[str]:
         """Say before the first run what may make the check useless, or longer than its time."""
@@ -284,7 +284,7 @@ class Retry:
 
     def measured(self) -> list[str]:
         """Say how often such runs had failed, if that is known."""
-        return [f"{self._rarity}."] if self.recurrence.runs else []
+        return [f"Before the fix, {self._rarity}."] if self.recurrence.runs else []
 
     def evidence(self) -> str:
         """Say what the runs have shown, if none has failed."""

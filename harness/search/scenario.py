@@ -223,6 +223,8 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     seen_s, covered = None, list[tuple[float, Coverage]]()
     if result.anomaly and not (result.faults or result.fault_times):
         steps = ()  # the load has ended before the first of them, as shrinking may arrange
+        if changes.shrunk_from:  # shrinking measures whether so little load suffices
+            seen_s = changes.load_s
     elif result.fault_times and not directory.has_edited_plan():
         history = load(directory.history)
         began = first_response(history.operations, changes)

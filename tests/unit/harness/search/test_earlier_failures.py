@@ -408,6 +408,14 @@ def test_the_check_of_a_failover_also_has_storms_of_its_kinds(tmp_path, vary, st
         assert {*prepared.options.handover.storm_kinds} == {*kinds}
 
 
+def test_the_check_of_a_shrunk_failure_without_faults_is_about_as_short(search):
+    search([failed() | {"faults": {}}], *SEARCH)
+    run = Path("runs/latest")
+    (run / CHANGES).parent.mkdir()
+    (run / CHANGES).write_bytes(msgspec.json.encode(Changes(load_s=0.2, shrunk_from="8 faults")))
+    assert Retry(run, scenario_of(run, {})).next_job(Job(options={"seed": 1})).changes.load_s == 3.3
+
+
 def test_a_failure_before_the_first_fault_has_no_steps(search):
     search([failed() | {"faults": {}}], *SEARCH)
     assert json.loads(stored()[0].read_text())["steps"] == []
@@ -450,7 +458,7 @@ def test_a_failure_that_never_recurred_is_not_fixed_by_a_few_runs(search):
     search([failed(recurrence=Recurrence(passed=20))], *SEARCH)
     done = search([PASSED] * 5, *CHECK)
     assert done.code == 2
-    assert "needs 399, because 0 of 20 such runs had failed before the fix" in done.out
+    assert "needs 399, because the failure recurred in 0 of 20 runs" in done.out
     assert done.out.endswith("--search 10m\n")
 
 

@@ -227,14 +227,16 @@ async def test_a_removed_request_serves_a_burst_as_it_did_before(autojump_clock,
     assert burst.is_served.is_set()
 
 
-def test_a_fault_that_let_calls_pass_starts_just_before_the_one_that_it_hit(tmp_path):
+@pytest.mark.parametrize(("load_s", "start_s"), [(10, 3.9), (3, 1)], ids=["in time", "too late"])
+def test_a_fault_that_let_calls_pass_starts_just_before_its_own(tmp_path, load_s, start_s):
     run = RunDirectory.create(RunOptions(out=tmp_path))
     with Recorder(run.history, lambda: 4000 * MS) as recorder:
         recorder.annotate("nemesis", "kill", {"node": "api", "ids": [], "starts": 1})
     run.write_plan(GIVEN.faults[:1])
     times = [{"kind": "kill", "planned_s": 1.0, "start_s": 1.0, "end_s": 5}]
-    parts = read_parts(run.path, RunResult.of({"outcome": "failed", "fault_times": times}))
-    assert [(each.start_s, parts.ends_s[each]) for each in parts.faults] == [(3.9, 5)]
+    result = RunResult.of({"outcome": "failed", "fault_times": times, "seconds": load_s})
+    parts = read_parts(run.path, result)
+    assert [(each.start_s, parts.ends_s[each]) for each in parts.faults] == [(start_s, 5)]
 
 
 def test_another_assertion_is_another_failure():
