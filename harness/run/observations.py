@@ -15,6 +15,7 @@ from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.injected import Injected
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import FindingKind, VirtualTime
+from gong.harness.virtual.supervisor import Spin
 from gong.harness.workloads import Request
 
 DRAINING: Final = "draining"
@@ -297,6 +298,7 @@ class Setting:
 
     virtual_time: VirtualTime | None = None
     busy: Busy | None = None
+    spin: Spin | None = None
     job_variables: Sequence[str] = ()
     """The variables of a CI job that a run in virtual time did not get."""
     reused: str | None = None

@@ -2,8 +2,9 @@
 
 import os
 import time
-from contextlib import suppress
 from pathlib import Path
+
+from gong.harness.virtual.usage import tree_cpu_s
 
 
 class CpuMeter:
@@ -32,16 +33,3 @@ class CpuMeter:
         # A reading misses a process that ends while the tree is being read.
         self._highest_s = max(self._highest_s, total_s)
         return self._highest_s
-
-
-def tree_cpu_s(pid: int) -> float:
-    """Return the CPU time of a process and its descendants, including those that have ended."""
-    total_s = 0.0
-    with suppress(FileNotFoundError, ProcessLookupError):  # its parent has its time by now
-        # The command name, in parentheses, may contain any character, so count fields after it.
-        fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-        total_s = sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")  # utime to cstime
-        for task in Path(f"/proc/{pid}/task").iterdir():
-            with suppress(FileNotFoundError, ProcessLookupError):
-                total_s += sum(map(tree_cpu_s, map(int, (task / "children").read_bytes().split())))
-    return total_s

@@ -67,6 +67,8 @@ _OWED_MIN: Final = 4
 """A gap, such as a skipped check, makes the search undecided if so many runs had it and none closed it."""
 _BUSY_MIN_S, _BUSY_FACTOR = 10.0, 3
 """A run hangs if one thread, without progress, uses this multiple of the CPU time of any whole run."""
+_RUN_SHARE, _RUN_FACTOR = 0.25, 2
+"""A run may take this share of the search, and this multiple of its allowance and of any passed run."""
 _CHECK_S: Final = (15.0, 300.0)
 _CHECK_SHARE: Final = 0.1
 """One check may take this share of the search's time, within these bounds."""
@@ -223,6 +225,19 @@ class Tally:
             is_length_drawn=is_length_drawn,
         )
 
+    def run_limit_s(self, experience: Experience | None) -> float | None:
+        """Return the CPU time after which a run that draws its own options is ended, if there is one.
+
+        A run that the user has asked for has no limit, and nor has one whose usual cost is unknown.
+        """
+        budget_s, rounds = min(self.limit_s, self.cpu_limit_s), self.rounds
+        if not (experience and self._costliest_s and self.named.had_their_runs) or budget_s == inf:
+            return None
+        if rounds and (rounds.wanted or rounds.is_long(experience.assignment)):
+            return None
+        usual_s = max(experience.costs.allowance_s(max(self._sizes)), self._costliest_s)
+        return max(_RUN_FACTOR * usual_s, _RUN_SHARE * budget_s)
+
     def _cpu_parts(self) -> dict[str, float]:
         """Divide the CPU time of the whole search."""
         parts = self._cpu_s.copy()
@@ -277,6 +292,7 @@ class Tally:
         self.named.add(result.choices, result.outcome)
         self._add_drill(result)
         has_vote = not (_lacked_only_a_target(result) or _was_cut_short_as_known(result))
+        has_vote &= not _is_costly(result)
         if self.rounds:
             # An obligation that is tried again must not count twice against the test.
             if result.outcome == "undecided" and self.rounds.follows_miss(seed):
@@ -566,12 +582,19 @@ def _was_cut_short_as_known(result: RunResult) -> bool:
     return result.outcome == "undecided" and bool(result.known_failures)
 
 
+def _is_costly(result: RunResult) -> bool:
+    """Return whether the search has ended a run for its cost, which says nothing about the test."""
+    return any(each.kind == FindingKind.COSTLY_RUN for each in result.findings)
+
+
 def _suspicion(result: RunResult) -> int:
     """Rank an undecided run by how likely it hides a bug. It is 0 if the run has only tested little."""
     found = {each.kind: each for each in result.findings if each.level != "note"}
     if FindingKind.UNCONFIRMED in found:
         return 4
     if found and result.findings[0].level == "suspect":
+        return 3
+    if _is_costly(result) and any(each.level in {"failure", "suspect"} for each in found.values()):
         return 3
     check = found.get(FindingKind.NOT_CHECKED)
     if check and check.subject != NOTHING_TO_CHECK and result.findings[0].level == "inconclusive":

@@ -71,6 +71,17 @@ class Difference(msgspec.Struct, frozen=True):
     call: str
 
 
+class Spin(msgspec.Struct, frozen=True):
+    """The longest time for which a thread of a node has only polled, or has run in a circle."""
+
+    node: str
+    began: int
+    """When the thread had last waited, on the clock of the history."""
+    length_ns: int
+    first_began: int
+    """The same for the run's first busy loop that was more than a brief wait."""
+
+
 class Report(msgspec.Struct, frozen=True, kw_only=True):
     """What the supervisor says about a run."""
 
@@ -100,6 +111,7 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the processor's counter showed virtual time. On aarch64, that needs Linux 6.12."""
     preempted: list[str] = []
     """The processes in which a spinning thread was preempted, as real time decided."""
+    spin: Spin | None = None
     parents: list[str] | None = None
     """The processes of nodes that have started a thread or another process."""
     nodes_cpu_ns: dict[str, int] = {}

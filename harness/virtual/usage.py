@@ -4,8 +4,10 @@ The supervisor measures each thread. Clients for Trio share the runner's main th
 runner sets a mark while they run, which the supervisor samples. No measurement enters the run.
 """
 
+import os
 import re
 from collections.abc import Awaitable, Coroutine, Generator, Mapping
+from contextlib import suppress
 from mmap import mmap
 from pathlib import Path
 from types import coroutine
@@ -60,6 +62,19 @@ def cpu_seconds(report: Report) -> dict[str, float]:
         "system": round(without_helpers(report.nodes_cpu_ns) / 1e9, 3),
         "clients": round((without_helpers(report.others_cpu_ns) + report.marked_cpu_ns) / 1e9, 3),
     }
+
+
+def tree_cpu_s(pid: int) -> float:
+    """Return the CPU time of a process and its descendants, including those that have ended."""
+    total_s = 0.0
+    with suppress(FileNotFoundError, ProcessLookupError):  # its parent has its time by now
+        # The command name, in parentheses, may contain any character, so count fields after it.
+        fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
+        total_s = sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")  # utime to cstime
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            with suppress(FileNotFoundError, ProcessLookupError):
+                total_s += sum(map(tree_cpu_s, map(int, (task / "children").read_bytes().split())))
+    return total_s
 
 
 def has_threads(report: Report) -> bool:

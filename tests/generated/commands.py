@@ -15,7 +15,7 @@ from tempfile import TemporaryFile
 
 from gong.harness.run.display import summary
 from gong.harness.run.result import CODES, RunResult
-from gong.harness.search.cpu_meter import tree_cpu_s
+from gong.harness.virtual.usage import tree_cpu_s
 from tests.generated.case import BUSY, DISK_FAULTS
 
 CPU_LIMIT_S = float(os.environ.get("GONG_CASE_CPU_S", "150"))

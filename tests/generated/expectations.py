@@ -18,7 +18,7 @@ def expected_of(case):
     if case.mode == "fix" and case.bug:  # the bug is still there, but its check is disabled
         return {"undecided": (), "failed": (*_WRONG_DATA, "hung requests")}
     if case.behaviour in BUSY:
-        return {"undecided": ("hung run",), "failed": ("hung run",)}
+        return {"undecided": ("hung run", "busy loop"), "failed": ("hung run",)}
     if case.step == "finally" and "kill:client" in case.faults:  # it never follows a killed driver
         return dict.fromkeys(("passed", "undecided"), ("skipped check",)) | expected_of(
             replace(case, faults=())

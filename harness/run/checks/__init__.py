@@ -24,7 +24,7 @@ from gong.harness.run.checks.servers import (
     pass_on_remarks,
 )
 from gong.harness.run.checks.stalls import remark_on_stalls
-from gong.harness.run.checks.virtual_time import remark_on_virtual_time
+from gong.harness.run.checks.virtual_time import check_busy_loops, remark_on_virtual_time
 
 CHECKS: Final[tuple[Check, ...]] = (
     check_history,
@@ -38,6 +38,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_outages,
     check_progress,
     check_hangs,
+    check_busy_loops,
     check_recovery,
     check_suspects,
     pass_on_remarks,

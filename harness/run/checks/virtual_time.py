@@ -1,10 +1,30 @@
-"""What the result of a run in virtual time says in addition."""
+"""What the supervisor has seen of a run in virtual time, and what its result says in addition."""
 
 from collections.abc import Iterator
+from typing import Final
 
 from gong.harness.faults.traits import Need
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
+from gong.history.analysis import NS_PER_S
+
+SPIN_MIN_S: Final = 10.0
+"""A thread that has been in a busy loop for this much virtual time is a sign of a defect."""
+
+
+def check_busy_loops(run: EndedRun) -> Iterator[Finding]:
+    """A node must not begin to spin. If one did so from the start, the server polls by design."""
+    spin, successes = run.observed.setting.spin, run.timeline.timings.ok_returns
+    if not (spin and successes and spin.length_ns >= SPIN_MIN_S * NS_PER_S):
+        return
+    if spin.first_began > successes[0]:
+        at_s = (spin.began - run.timeline.timings.calls[0]) / NS_PER_S
+        text = (
+            f"busy loop: a thread of {spin.node} stopped waiting at {at_s:.1f} s, and then spun for "
+            f"{spin.length_ns / NS_PER_S:.0f} s\n    Look in the node's log for what it did at "
+            "that time, such as handling an error or a closed connection"
+        )
+        yield Finding(Level.SUSPECT, text, kind=FindingKind.BUSY_LOOP, time=spin.began)
 
 
 def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:

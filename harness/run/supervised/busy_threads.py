@@ -17,6 +17,7 @@ from gong.harness.run.job import Allowance
 from gong.harness.run.observations import Busy
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
+from gong.harness.virtual.usage import tree_cpu_s
 
 _LOOK_EVERY_S: Final = 0.5
 _LOAD_MIN: Final = 0.25
@@ -46,6 +47,16 @@ class BusyWatch:
         self._read_bytes = self._succeeded_at = 0
         self.longest: Busy | None = None
         """The longest time for which a thread has kept the run from going on."""
+        self.is_spent = False
+        """Whether the whole run has used up the CPU time that its search allows."""
+
+    async def wait_spent(self, supervisor: int) -> None:
+        """Return when that has happened. All processes share one core, so few looks suffice."""
+        if (limit_s := self._allowance.run_s) is None:
+            await trio.sleep_forever()
+        while (rest_s := limit_s - tree_cpu_s(supervisor)) > 0:  # noqa: ASYNC110
+            await trio.sleep(max(rest_s, _LOOK_EVERY_S))
+        self.is_spent = True
 
     async def wait_hung(self, supervisor: int) -> None:
         """Return when a thread has reached the limit."""

@@ -17,6 +17,7 @@ import msgspec
 from gong.harness.cluster.network.listeners import listening_ports, open_table
 from gong.harness.faults.fault import Need
 from gong.harness.files.full_disk import require_space
+from gong.harness.run.job import Allowance
 from gong.harness.run.observations import Busy, Observed, Progress, Remarks, Setting
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FindingKind
@@ -77,6 +78,7 @@ async def run_virtually(
     ending = child.read_ending(directory.path)
     observed = ending or Observed(remarks=_unfinished(report, folder))
     remarks, environment, virtual_time = observed.remarks, environment_of(run), None
+    is_spent = watch.is_spent and _note_cost(remarks, ending, run.allowance)
     is_hung = _note_busy_thread(remarks, watch.longest)
     _prepare_for_checks(run, directory, ending, remarks, signals)
     _remark_on_inputs(remarks, folder, environment, runner)
@@ -90,11 +92,14 @@ async def run_virtually(
             directory,
             report,
             environment,
-            was_interrupted=bool(signals) or is_hung,
+            was_interrupted=bool(signals) or is_hung or is_spent,
             had_evictions=had_evictions,
         )
     withheld = [*supervisor.job_variables()]
-    setting = Setting(virtual_time=virtual_time, busy=watch.longest, job_variables=withheld)
+    spin = report.spin if report else None
+    setting = Setting(
+        virtual_time=virtual_time, busy=watch.longest, spin=spin, job_variables=withheld
+    )
     return replace(observed, setting=setting)
 
 
@@ -105,6 +110,18 @@ def _note_missing_bytecode(remarks: Remarks, report: supervisor.Report) -> None:
             "because it has no bytecode. For faster runs, use `python -m compileall` on your code "
             "and its packages."
         )
+
+
+def _note_cost(remarks: Remarks, ending: Observed | None, allowance: Allowance) -> bool:
+    """Return whether gong has ended the run for its cost. It may have finished just in time."""
+    if ending is not None and remarks.signal is None:
+        return False
+    remarks.problem = (
+        f"costly run: gong ended it after {allowance.run_s:.0f} CPU seconds, to leave time for the "
+        "other runs of the search. A replay has no such limit"
+    )
+    remarks.problem_kind, remarks.signal = FindingKind.COSTLY_RUN, None
+    return True
 
 
 def _note_busy_thread(remarks: Remarks, busy: Busy | None) -> bool:

@@ -1,7 +1,7 @@
 """Wait for the child, pass on its output and its progress, and forward signals to it."""
 
 import subprocess
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -31,7 +31,8 @@ async def run_child(
 ) -> list[int]:
     """Start the child and wait for its end. Return the signals that have interrupted it.
 
-    If the `watch` finds that the run hangs, the child is asked to stop, and is killed soon afterwards.
+    If the `watch` finds that the run hangs or costs too much, the child is asked to stop, and is killed
+    soon afterwards.
     """
     signals: list[int] = []
     with (folder / _OUTPUT).open("ab") as output, (folder / _OUTPUT).open("rb") as printed:
@@ -42,8 +43,8 @@ async def run_child(
             signals.append(number)
             process.send_signal(number)
 
-        async def end_if_hung(watch: BusyWatch) -> None:
-            await watch.wait_hung(process.pid)
+        async def end_after(wait: Callable[[int], Awaitable[None]]) -> None:
+            await wait(process.pid)
             process.terminate()
             await trio.sleep(_HUNG_STOP_TIMEOUT_S)
             process.kill()
@@ -54,7 +55,8 @@ async def run_child(
                     with bare_errors():
                         async with trio.open_nursery() as watching:
                             if watch is not None:
-                                watching.start_soon(end_if_hung, watch)
+                                watching.start_soon(end_after, watch.wait_hung)
+                                watching.start_soon(end_after, watch.wait_spent)
                             await _follow(process, folder, printed, progress, secrets)
                             watching.cancel_scope.cancel()
                 finally:

@@ -95,6 +95,12 @@ class Rounds:
         useless = (each for each in self._obligations if self._excluded & {*each.needs})
         return [*dict.fromkeys(str(each.assignment.recipe) for each in useless)]
 
+    def is_long(self, assignment: Assignment) -> bool:
+        """Return whether a run is of a kind that takes several allowances on purpose."""
+        return any(
+            o.is_long and o.assignment.recipe == assignment.recipe for o in self._obligations
+        )
+
     def begin_with(self, first: Round) -> None:
         """Continue the round of an earlier search. Call this before the first run."""
         assert not first.is_complete

@@ -87,6 +87,14 @@ std::string describe_run(const World& world, const std::string& problem, int sta
   Members preempted;
   for (const std::string& process : world.preempted) preempted.add(quoted(process));
   report.add("preempted", preempted.array());
+  if (world.first_spin != kNever) {
+    Members spin;
+    spin.add("node", quoted(world.longest_spin.node));
+    spin.add("began", std::to_string(world.longest_spin.began));
+    spin.add("length_ns", std::to_string(world.longest_spin.length));
+    spin.add("first_began", std::to_string(world.first_spin));
+    report.add("spin", spin.object());
+  }
   report.add("traps_cpuid", world.traps.cpuid ? "true" : "false");
   report.add("traps_counter", world.traps.counter ? "true" : "false");
   report.add("programs", programs.array());

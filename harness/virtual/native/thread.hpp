@@ -173,6 +173,9 @@ struct Spin {
   std::optional<uint64_t> signal_mask;  // is restored when the thread is resumed
 };
 
+// A thread that has polled this often in a row is slowed down, so that waiting for a second does not take hours.
+constexpr int kSpinsAtFullSpeed = 50;
+
 // The status of a thread that PTRACE_INTERRUPT has stopped.
 constexpr int kInterrupted = PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP);
 // The signal in the status of a thread that PTRACE_SYSCALL has stopped.
@@ -211,6 +214,8 @@ struct Thread {
   std::vector<Watched> watched;
   pid_t vfork_child = 0;            // the thread cannot run until this child has called `execve` or has ended
   int spins = 0;                    // the number of calls in a row that only looked for something to do
+  Time spun = 0;                    // how long it has been in a busy loop, since it last waited
+  Time awake_since = kNever;        // the end of that wait
   int slow_reads = 0;               // how many of its next reads of the clock are system calls
   int sleeps = 0;                   // how often it was left in the kernel since its last call
   mutable std::string known_sleep;  // its context switches, when it was last found to wait for gong's disk

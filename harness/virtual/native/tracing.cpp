@@ -84,6 +84,8 @@ class Turn {
       thread_.ready_at = action.retry_at;
       thread_.latency = thread_.process->is_disk ? 0 : thread_.timing.between(50 * kMicrosecond, kTimerSlackMax);
       thread_.spins = 0;
+      thread_.spun = 0;
+      thread_.awake_since = kNever;
       thread_.spin = {};
       return false;
     }
@@ -230,6 +232,7 @@ class Turn {
     const bool is_wake = call_.type->number == SYS_futex && (call_[1] & FUTEX_CMD_MASK) == FUTEX_WAKE;
     if (is_wake && thread_.process->id == world_.root) return true;
     const Time time = cost_of(thread_, cost);
+    if (cost == Cost::kSpin && thread_.spins > kSpinsAtFullSpeed) note_spin(world_, thread_, time);
     thread_.process->cpu_time += time;
     thread_.ready_at = world_.now() + time;
     follow_lock_stall(thread_);
@@ -350,6 +353,7 @@ void run_thread(World& world, Thread& thread) {
   Process& process = *thread.process;
   thread.is_blocked = false;
   thread.watched.clear();
+  thread.awake_since = std::min(thread.awake_since, world.now());
   *world.clock = {world.now(), world.now() + kTurnTime - 1, world.wall_offset(process), free_reads(thread), 0};
   prepare_breakpoints(world, thread);
   Turn(world, thread).run();

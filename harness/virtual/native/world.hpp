@@ -46,6 +46,12 @@ struct ClientStalls {
   long count = 0;
 };
 
+// The longest time for which a thread of a node has been in a busy loop.
+struct LongestSpin {
+  std::string node;
+  Time began = 0, length = 0;
+};
+
 struct World {
   uint64_t seed = 0;
   std::map<std::string, Random> streams;
@@ -78,6 +84,8 @@ struct World {
   // These are only reported.
   std::set<std::string> programs;
   std::vector<std::string> preempted;
+  LongestSpin longest_spin;
+  Time first_spin = kNever;  // when a thread of a node began a busy loop that was more than a brief wait
   Traps traps;
   std::map<std::string_view, uint64_t> call_counts;
   bool is_hung = false;  // whether an endless loop of the first process has ended the run
@@ -164,6 +172,8 @@ pid_t await_change(World& world, Thread& running, pid_t id, int& status, Waiting
 // scheduling/spinning.cpp
 // Interrupts the running thread if it has run for long without a stop.
 void watch_for_spin(World& world, Thread& thread);
+// Adds to the time for which a thread has been in a busy loop.
+void note_spin(World& world, Thread& thread, Time time);
 // Examines a suspected thread, and returns whether it must let the others run. It may come to another stop instead.
 bool preempt(World& world, Thread& thread);
 

@@ -13,8 +13,6 @@ namespace {
 // A descriptor that has become ready is noticed within this time. Looking after every step would be slower.
 constexpr Time kPollInterval = 100 * kMicrosecond;
 
-// A thread that has polled this often in a row is slowed down, so that waiting for a second does not take hours.
-constexpr int kSpinsAtFullSpeed = 50;
 constexpr Time kSpinCostMax = kMillisecond;
 
 constexpr Time kEndlessStall = 86400 * kSecond;

@@ -106,6 +106,18 @@ void watch_for_spin(World& world, Thread& thread) {
   ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
 
+void note_spin(World& world, Thread& thread, Time time) {
+  constexpr Time kBrief = 100 * kMillisecond;
+  const Process& process = *thread.process;
+  // A thread may rightly spin while it waits for another one that a fault has stalled.
+  const bool may_wait = is_starved(process) || (process.clock && process.clock->lock_stalls.injection != 0);
+  if (process.node.empty() || process.is_disk || may_wait) return;
+  const Time began = std::min(thread.awake_since, world.now());
+  thread.spun += time;
+  if (thread.spun >= kBrief) world.first_spin = std::min(world.first_spin, began);
+  if (thread.spun > world.longest_spin.length) world.longest_spin = {process.node, began, thread.spun};
+}
+
 bool preempt(World& world, Thread& thread) {
   Spin& spin = thread.spin;
   const Time overrun = std::exchange(spin.overrun, 0), spun = std::max<Time>(0, world.now() - spin.began);
@@ -128,6 +140,7 @@ bool preempt(World& world, Thread& thread) {
   spin.began = std::min(spin.began, world.now());
   spin.busy_since.reset();
   thread.process->cpu_time += pause;
+  if (overrun == 0) note_spin(world, thread, pause);  // a loop without a cycle may be a long computation
   // It probably waits for a spin lock if another thread is stalled at a lock, and each examination is expensive.
   thread.ready_at = std::max(world.now() + pause, end_of_lock_stall(*thread.process));
   return true;
