@@ -100,6 +100,8 @@ class ClusterControl(FaultRecord):
         self.targets: list[int] = []
         """The nodes that the plan aims at, which depend on the fault's role."""
         self.length_s = run.planned.length_s if run.planned else run.interval_s / 2
+        self.progress_limits = run.progress_limits
+        """When a majority has to serve a write, or None if a stall is to be expected."""
         self.deadline = run.end
         """The time limit of the run, on Trio's clock."""
         self.planned, self.store_crashes = run.planned, run.store_crashes

@@ -32,4 +32,6 @@ def effects_of(fault: PlannedFault) -> set[str]:
             effects.add(str(options.get("fault")))
         elif options.get("stalls"):
             effects |= {"stall-threads", "pause"}
+        elif step.kind == "hand-over" or options.get("may_cut"):
+            effects.add("partition-one")
     return effects | {each for name in effects for each in _WITHIN.get(name, ())}

@@ -34,6 +34,21 @@ BOUND_DEFAULT_S: Final = 10.0
 """How long gong waits for the progress of a system that promises none."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProgressLimits:
+    """When a drill may expect a majority of the nodes to serve a write."""
+
+    spare_nodes: int
+    """How many nodes may be down or cut off."""
+    margin_s: float
+    """After the bound, the client of each node needs this long to leave a new request unserved."""
+    bound_s: float = BOUND_DEFAULT_S
+    unpromised_s: float = 0.0
+    """The further time for a system that promises no bound."""
+    recovery_s: float = 0.0
+    """The further time after a restart."""
+
+
 @dataclass(slots=True)
 class Kill:
     """One kill of a leader, and the failover that followed."""
@@ -101,6 +116,9 @@ class FaultStats:
     """The number of kills, cuts and other actions of all faults. One fault may consist of many."""
     replica_sets: ReplicaSets = field(default_factory=ReplicaSets)
     """The replicas and routers that the adapter has declared."""
+    expects_progress: bool = True
+    """Whether drills still wait for a majority that does not serve. One stall ends that, and so does a
+    clock that has jumped."""
 
     @property
     def points(self) -> tuple[PointCoverage, ...]:
@@ -300,6 +318,8 @@ class Target:
     """After this long, a failover is missing."""
     rejoin_max_s: float = 0.0
     """For how long a restarted node may refuse writes, and still count as out."""
+    progress_limits: ProgressLimits | None = None
+    """It is None if a stall is to be expected."""
 
     @property
     def hosts(self) -> list[int]:

@@ -14,6 +14,9 @@ from gong.harness.timeline.faults import LEADER_LOSS, LeaderLoss
 
 AUDIT: Final = "audit"
 """The step in which a drill only reads."""
+HOLD, HOLD_ENDS = "wait-for-majority", "end-of-wait"
+"""The annotations around a drill's wait. The first has the majority's `nodes`, and the `grace_s` that
+it gets in addition to the bound. The second says whether the wait `is_cut_short`."""
 _RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes", "stops_gradually")
 """The traits that are needed to interpret a history. `gong.harness.timeline.declared` reads them."""
 
@@ -60,9 +63,10 @@ class FaultRecord:
         """Return the name of the node's end of a link."""
         return str(self._cluster.named(node).get("node", f"n{node}"))
 
-    def note(self, event: str, node: int, **details: object) -> None:
-        """Record an event that neither starts nor ends a fault."""
-        value = to_builtins({**self._cluster.named(node), **details}, enc_hook=repr)
+    def note(self, event: str, node: int | None, **details: object) -> None:
+        """Record an event that neither starts nor ends a fault. It need not concern a `node`."""
+        named = {} if node is None else self._cluster.named(node)
+        value = to_builtins({**named, **details}, enc_hook=repr)
         self._run.recorder.annotate("nemesis", event, value)
 
     def count_effect(self, times: int = 1) -> None:

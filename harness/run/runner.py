@@ -28,11 +28,11 @@ from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
 from gong.harness.faults.coverage.housekeeping import Survey
 from gong.harness.faults.drills.drill import take_over
-from gong.harness.faults.execution.progress import TRIAL_BOUND_S, ProgressWait
+from gong.harness.faults.execution.progress import PATIENCE_S, TRIAL_BOUND_S, ProgressWait
 from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.execution.trials import Trials
 from gong.harness.faults.injected import Injected
-from gong.harness.faults.interface import BOUND_DEFAULT_S
+from gong.harness.faults.interface import BOUND_DEFAULT_S, ProgressLimits
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import never_injected
 from gong.harness.faults.traits import Need
@@ -192,6 +192,20 @@ def _message_of(error: Exception) -> str:
     return str(error) or f"the run ended with a {type(error).__name__} that has no message"
 
 
+def _progress_limits(run: PreparedRun, system: System) -> ProgressLimits | None:
+    """Return what the drills may expect of a majority."""
+    promised_s, topology = run.options.progress_within_s, run.system.topology
+    if not promised_s and FindingKind.NO_PROGRESS in run.system.known_doubts:
+        return None
+    return ProgressLimits(
+        spare_nodes=topology.spare_nodes(run.options.nodes),
+        margin_s=system.operation_timeout_s + 2 * PATIENCE_S,
+        bound_s=promised_s or BOUND_DEFAULT_S,
+        unpromised_s=0.0 if promised_s else TRIAL_BOUND_S - BOUND_DEFAULT_S,
+        recovery_s=max(topology.heal_limits(system).serving_s, system.settle_s),
+    )
+
+
 def _schedule_of(
     run: PreparedRun, testbed: Testbed, context: RunContext, target: Target
 ) -> tuple[Schedule, Trials | None]:
@@ -271,6 +285,7 @@ class _Run:
             or max(BOUND_DEFAULT_S, context.options.max_unavailable_s or 0),
             # A search looks for the bugs of nodes that are catching up.
             rejoin_max_s=0 if context.options.vary else tested.cluster.system.start_timeout_s,
+            progress_limits=_progress_limits(run, tested.cluster.system),
         )
         self._schedule, self._trials = _schedule_of(run, testbed, context, target)
 

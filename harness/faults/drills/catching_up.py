@@ -21,11 +21,11 @@ from gong.harness.cluster.network.partitions import Cut, apart, cut_links
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.drills.drill import Drill
+from gong.harness.faults.drills.tour import HAND_OVER
 from gong.harness.faults.drills.work import BATCH, Work
 from gong.harness.faults.fault import Actions, Need, Needs
 from gong.harness.faults.moments.watch import Choice
 from gong.harness.faults.plan import Step
-from gong.harness.faults.record import AUDIT
 from gong.harness.streams import stream
 
 WRITES: Final = 120
@@ -74,6 +74,7 @@ class CatchingUp(Drill):
             "catch-up": self._catch_up,
             "lead": self._lead,
             "restart-all": self._restart_all,
+            HAND_OVER: self._hand_over,
         }
 
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step | Choice]:
@@ -102,6 +103,7 @@ class CatchingUp(Drill):
             yield step("lead")
         else:
             yield step("restart-all")
+            yield from self.tour.steps()  # each node has started from a snapshot of its own
 
     async def perform_trial(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the steps, heal the links, and read the keys again."""
@@ -113,14 +115,14 @@ class CatchingUp(Drill):
         self._helpers: list[int] = []
         """The nodes with which the victim has formed a majority in order to catch up."""
         self._behind: list[int] = []
+        self._majority: Sequence[int] = cluster.nodes
         cluster.count_effect(0)
         cluster.stats.survey.presumes_snapshots = True
         with trio.move_on_at(cluster.deadline):
             async with trio.open_nursery() as self._retries:
                 await super().perform_trial(cluster, random)
                 await cluster.undo()
-            cluster.begin(step=AUDIT)
-            await self.ledger.audit(own)
+            await self.heal_and_read(cluster, own)
 
     def _victim(self) -> int:
         return self._cluster.host_of((self._cluster.targets or self._cluster.nodes)[0])
@@ -131,8 +133,10 @@ class CatchingUp(Drill):
         return sorted(others, key=lambda node: node != self._server)
 
     async def _find_server(self, nodes: Sequence[int], random: Random) -> bool:
-        """Wait until one of the nodes has served a write."""
-        server = await self.ledger.find_server(nodes, random, is_read=False)
+        """Wait until one of the nodes, or else any node of the majority, has served a write."""
+        server = await self.ledger.try_nodes(nodes, random, is_read=False)
+        if server is None and not self._withheld:
+            server = await self.ledger.hold_majority(self._majority, random)
         self._server = server or self._server
         return server is not None
 
@@ -241,6 +245,8 @@ class CatchingUp(Drill):
             await cluster.sleep(wait_s)
             await cluster.kill(victim)
             await cluster.start(victim)
+            if "kill-all" in self.left_out:  # such a system may keep its state only in memory
+                self.ledger.hold.damaged.add(victim)
         if self._withheld:
             with trio.move_on_after(wait_s):
                 await self._find_server(self._helpers, random)
@@ -253,11 +259,16 @@ class CatchingUp(Drill):
         others = sorted(self._others(), key=self._helpers.__contains__)
         self._withheld = [link for link in self._withheld if link[0] in self._helpers]
         await self._keep_together([victim, *others[: len(cluster.nodes) // 2]])
-        if await self.ledger.find_server([victim], random, is_read=True) is None:
-            return
-        is_in_charge = victim in await cluster.leaders() or not cluster.has_leaders
-        await self.ledger.read_at_once(victim, self._keys, random)
-        cluster.count_effect(int(is_in_charge))
+        if await self.tour.visit(self._majority, random, witness=victim) == victim:
+            cluster.count_effect(int(cluster.leads(victim) or not cluster.has_leaders))
+
+    async def _hand_over(self, cluster: ClusterControl, random: Random) -> None:
+        """Let the next node lead, and read through it."""
+        behind = [node for node in cluster.nodes if node not in self._majority]
+        if majority := self.tour.next_majority(behind, random):
+            self._withheld = []
+            await self._keep_together(majority)
+            await self.tour.visit(majority, random)
 
     async def _restart_all(self, cluster: ClusterControl, random: Random) -> None:
         """Make all nodes start from their snapshots, and read as soon as one serves."""
@@ -265,11 +276,12 @@ class CatchingUp(Drill):
         await cluster.kill(*cluster.nodes)
         self._reset(self._withheld)
         await cluster.undo()
-        if node := await self.ledger.find_server(cluster.nodes, random, is_read=True):
-            await self.ledger.read_at_once(node, self._keys, random)
+        self._cuts, self._withheld, self._majority = [], [], cluster.nodes
+        if await self.tour.visit(cluster.nodes, random):
             cluster.count_effect()
 
     async def _keep_together(self, side: Sequence[int]) -> None:
+        self._majority = side
         await self._set_cuts(apart(side, [n for n in self._cluster.nodes if n not in side]))
 
     async def _set_cuts(self, cuts: Sequence[Cut]) -> None:

@@ -95,6 +95,8 @@ class CatchingUpCrashes(CatchingUp):
         """Crash the victim at the point at which it is held."""
         if self._background:
             self._background.cancel()
+        if how != "kill":
+            self.ledger.hold.damaged.add(self._victim())
         await crash(cluster, random, how=how)
 
     async def _restart(self, cluster: ClusterControl, _random: Random) -> None:

@@ -7,8 +7,10 @@ from typing import ClassVar
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.drills.ledger import Ledger
+from gong.harness.faults.drills.tour import Tour
 from gong.harness.faults.fault import Kind, Need, Needs, Placement, Strategy, variant
 from gong.harness.faults.interface import FaultStats
+from gong.harness.faults.record import AUDIT
 
 
 class Drill(Strategy):
@@ -27,6 +29,7 @@ class Drill(Strategy):
     left_out: tuple[str, ...] = ()
     """Those of the `optional` kinds that this run leaves out."""
     ledger: Ledger
+    tour: Tour
 
     @classmethod
     def without(cls, kind: str) -> Kind | None:
@@ -36,6 +39,7 @@ class Drill(Strategy):
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Perform one trial, and undo it."""
         self.ledger = Ledger(cluster)
+        self.tour = Tour(cluster, self.ledger)
         with cluster.steering.taken_over(is_quiet=True):
             await self.perform_trial(cluster, random)
             await cluster.undo()
@@ -43,6 +47,12 @@ class Drill(Strategy):
     async def perform_trial(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the steps. Override this to add something that shrinking must not remove."""
         await cluster.perform(self.propose(cluster, random))
+
+    async def heal_and_read(self, cluster: ClusterControl, random: Random) -> None:
+        """Undo the trial's faults, and visit the whole cluster."""
+        await cluster.undo()
+        cluster.begin(step=AUDIT)
+        await self.tour.visit(random.sample(cluster.nodes, len(cluster.nodes)), random)
 
 
 def handover_of(stats: FaultStats) -> Handover | None:

@@ -14,6 +14,7 @@ import trio
 
 from gong.harness.errors import UserCodeError
 from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.drills.hold import Hold
 from gong.harness.workloads import LoadError, Request, play
 from gong.harness.workloads.load import Answered
 from gong.harness.workloads.steering import is_served
@@ -41,6 +42,20 @@ class Ledger:
         self._earlier_keys = len(self.keys.own)
         self.acknowledged: list[Request] = []
         """The writes that have been served in this trial."""
+        self._written: dict[Any, None] = {}
+        self.hold = Hold(cluster)
+
+    @property
+    def new_keys(self) -> list[Any]:
+        """The keys that this trial has been the first to write."""
+        return self.keys.own[self._earlier_keys :]
+
+    @property
+    def written(self) -> list[Any]:
+        """The drill's keys that this trial has written, and the latest of the load's."""
+        own = {*self.keys.own}
+        others = [key for key in self._written if key not in own]
+        return [*(key for key in self._written if key in own), *others[-_LATEST_MAX:]]
 
     async def send(
         self, node: int, request: Request | None = None, *, is_read: bool = False
@@ -72,10 +87,12 @@ class Ledger:
                 return False
         return True
 
-    async def overwrite(self, node: int, random: Random, *, size: int = 0) -> bool:
+    async def overwrite(
+        self, node: int, random: Random, *, size: int = 0, among: Sequence[Any] = ()
+    ) -> bool:
         """Replace or delete an earlier value, which gives a compaction something to discard."""
         # Every second key keeps its first value, so that the system always has old data.
-        if self.keys.has_integers or not (replaceable := self.keys.own[::2]):
+        if self.keys.has_integers or not (replaceable := (among or self.keys.own)[::2]):
             return await self.write_from_load(node)
         key, operations = random.choice(replaceable), self._steering.workload.operations
         if "delete" in operations and random.random() < _DELETE_SHARE:
@@ -102,19 +119,35 @@ class Ledger:
 
     async def _write(self, node: int, request: Request | None) -> bool:
         if request is not None:  # it may take effect even if this task is cancelled
-            self.keys.note_written(request)
+            self._note_written(request)
         answered = await self.send(node, request)
         if answered and request is None:
-            self.keys.note_written(answered.request)
+            self._note_written(answered.request)
         if answered is None or not is_served(answered.response):
             return False
         self.acknowledged.append(answered.request)
         return True
 
+    def _note_written(self, request: Request) -> None:
+        self.keys.note_written(request)
+        self._written |= dict.fromkeys(request.keys)
+
     async def find_server(
-        self, nodes: Sequence[int], random: Random, *, is_read: bool
+        self, majority: Sequence[int], random: Random, *, is_read: bool
     ) -> int | None:
-        """Try the nodes in turn until one serves a request. Return None if none does in time."""
+        """Return a node of these that serves. All other nodes must be down or cut off.
+
+        If none serves in the usual time, they are held for as long as the check of progress needs.
+        """
+        server = await self.try_nodes(majority, random, is_read=is_read)
+        return server or await self.hold_majority(majority, random)
+
+    async def hold_majority(self, majority: Sequence[int], random: Random) -> int | None:
+        """Do the second part of `find_server`."""
+        return await self.hold.until_served(majority, lambda node: self.write(node, random))
+
+    async def try_nodes(self, nodes: Sequence[int], random: Random, *, is_read: bool) -> int | None:
+        """Try the nodes in turn, although they may be right not to serve. Return the first that does."""
         pause_s = _RETRY_S
         with trio.move_on_after(self.patience_s):
             for node in cycle(nodes):
@@ -143,25 +176,23 @@ class Ledger:
         if answered and is_served(answered.response):
             self.keys.read_back.add(key)
 
-    async def audit(self, random: Random) -> None:
-        """Wait until a node serves, and read through it what this trial has written."""
-        nodes = random.sample(self._cluster.nodes, len(self._cluster.nodes))
-        if (node := await self.find_server(nodes, random, is_read=True)) is not None:
-            await self.read_at_once(node, self.keys.own[self._earlier_keys :], random)
-
     async def read_uncertain(self, node: int, random: Random) -> None:
         """Read some of the keys whose writes in this trial may or may not have taken effect."""
-        new, certain = self.keys.own[self._earlier_keys :], [each.key for each in self.acknowledged]
+        new, certain = self.new_keys, [each.key for each in self.acknowledged]
         keys = [key for key in new if key not in certain] or new
-        await self.read_at_once(node, random.sample(keys, min(len(keys), _LATEST_MAX)), random)
+        await self.read_keys(node, random.sample(keys, min(len(keys), _LATEST_MAX)), random)
 
-    async def read_at_once(self, node: int, keys: Sequence[Any], random: Random) -> None:
-        """Read these new keys. If the workload has none, read what its load has written."""
+    async def read_keys(self, node: int, keys: Sequence[Any], random: Random) -> None:
+        """Read these keys, and those of the drill all at once. Without any, read earlier writes."""
+        own = {*self.keys.own}
         async with trio.open_nursery() as reading:
             for key in keys:
-                reading.start_soon(self._read_key, node, key)
-        if not keys:
-            await self.read(node, self.sample(random, _LATEST_MAX), random)
+                if key in own:
+                    reading.start_soon(self._read_key, node, key)
+            if not keys:
+                await self.read(node, self.sample(random, _LATEST_MAX), random)
+            elif others := [key for key in keys if key not in own]:
+                await self.read(node, others, random)
 
     def sample(self, random: Random, count: int) -> list[Any]:
         """Return about `count` keys: the latest that were written, the oldest, and some between."""

@@ -30,7 +30,6 @@ from gong.harness.faults.drills.timing import DELAY_MIN_S, delay_links, heartbea
 from gong.harness.faults.fault import Actions, Need
 from gong.harness.faults.moments.traffic import wait_messages
 from gong.harness.faults.plan import Moment, Step
-from gong.harness.faults.record import AUDIT
 from gong.harness.faults.strategies.late_messages import LateMessages
 from gong.harness.streams import stream
 
@@ -166,9 +165,7 @@ class ThinQuorums(Drill):
                     await super().perform_trial(cluster, random)
                     await trio.sleep(_SERVING_BEATS * self._beat_s)
                 self._requests.cancel_scope.cancel()
-            await cluster.undo()
-            cluster.begin(step=AUDIT)
-            await self.ledger.audit(own)
+            await self.heal_and_read(cluster, own)
 
     async def _limit(
         self,

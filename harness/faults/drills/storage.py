@@ -45,6 +45,8 @@ _LASTING_SHARE: Final = 0.3
 """The share of the errors that also hit all retries. A server may overlook only a single error."""
 _REPEATING_SHARE: Final = 0.6
 """The share of the errors after which the work is repeated. That reveals some damage, and repairs other."""
+_TAKE_OVER_SHARE: Final = 0.5
+"""The share of the errors after which a follower leads. That shows its memory, but copies its log."""
 _RECOVERY_SHARE: Final = 0.5
 """The share of the recoveries that a fault hits too, which costs another start."""
 
@@ -182,6 +184,7 @@ class SoleWitness(StorageTrial):
             elif operations_at(cell.point)[1].startswith("write ") and random.random() < 0.5:
                 options = {"times": 2, "is_short": True}
             options["repeats"] = random.random() < _REPEATING_SHARE
+            options["takes_over"] = random.random() < _TAKE_OVER_SHARE
             if random.random() < _LASTING_SHARE:
                 options["times"] = None
             step = self._step("fail", fault=cell.fault, **options)

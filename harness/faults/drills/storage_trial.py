@@ -11,7 +11,7 @@ from functools import partial
 from itertools import permutations
 from math import inf
 from random import Random
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
 import trio
 
@@ -23,6 +23,7 @@ from gong.harness.faults.actions.crashes import crash
 from gong.harness.faults.actions.partition_steps import partition_step
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.drills.drill import Drill
+from gong.harness.faults.drills.tour import HAND_OVER
 from gong.harness.faults.drills.work import BATCH, IDLE, WRITES, Background, Work
 from gong.harness.faults.fault import Actions
 from gong.harness.streams import stream
@@ -78,17 +79,24 @@ class StorageTrial(Drill):
         if not is_restarting and not cluster.running(self._work.victim):
             await self._swap_sides(cluster)
             await self._start(cluster)
-        is_serving = False
+        keys, reader = self.ledger.sample(reading, 2 * BATCH), None
         if self._writers:
             await self._isolate(cluster, self._writers)
-            is_serving = await self._work.find_server(reading, outside=self._writers, is_read=True)
-        if not is_serving:
+            reader = await self._visit_victim(cluster, self._writers, reading, keys)
+        if reader is None:
             await cluster.undo()
-            await self._work.find_server(reading, is_read=True)
-            cluster.stats.survey.victim = self._work.server  # only its damage would have shown
+            reader = await self._visit_victim(cluster, (), reading, keys)
+            cluster.stats.survey.victim = reader or self._work.victim  # only its damage shows
         cluster.stats.crash_points.unrecovered = ""
-        await self._work.read(2 * BATCH, reading)
         await cluster.events.learn_crash_points()
+
+    async def _visit_victim(
+        self, cluster: ClusterControl, outside: Sequence[int], random: Random, keys: Sequence[Any]
+    ) -> int | None:
+        if not cluster.running(victim := self._work.victim):
+            return None
+        majority = self._work.majority(outside)
+        return await self.tour.visit(majority, random, witness=victim, keys=keys)
 
     def _victim(self, cluster: ClusterControl) -> int:
         """Return the target of the current step."""
@@ -156,7 +164,7 @@ class StorageTrial(Drill):
         )
 
     async def _swap_sides(self, cluster: ClusterControl) -> None:
-        """Cut off the writers while the victim is down. The history shows that after its recovery."""
+        """Cut off the writers. The history shows that only after the victim's recovery."""
         if not self._writers:
             return
         if self._resets:  # the data that the cut has held back would repair the damage
@@ -208,7 +216,9 @@ class StorageTrial(Drill):
         survivors: int | None = None,
     ) -> None:
         """Crash the victim at the point at which it is held."""
-        self._victim(cluster)
+        victim = self._victim(cluster)
+        if how != "kill":
+            self.ledger.hold.damaged.add(victim)
         await trio.sleep(random.uniform(0, _HOLD_SHARE * self.ledger.timeout_s))
         if self._background:
             self._background.cancel()
@@ -225,12 +235,14 @@ class StorageTrial(Drill):
         after: int = 0,
         is_short: bool = False,
         repeats: bool = True,
+        takes_over: bool = False,
     ) -> None:
         """Fail the operation at which the victim is held, let it carry on, and then kill it.
 
         If the trial `repeats` the interrupted work, the server may take that attempt for a success. It
         gets no other work then, which could write again what the error has lost. Otherwise, new writes meet
         the state that the error has left. Without `times`, the disk fails until the first attempt has ended.
+        With `takes_over`, a follower becomes the leader before it is read.
         """
         victim, coverage = self._victim(cluster), cluster.stats.crash_points
         point, error, disks = (
@@ -240,6 +252,7 @@ class StorageTrial(Drill):
         )
         self.excuses_crashes = self._is_failing = True
         coverage.unrecovered = f"{fault} {point or ''}".strip()
+        self.ledger.hold.damaged.add(victim)
         cluster.allow_exit(victim)
         cluster.begin(victim, details={"crash_point": coverage.unrecovered})
         for disk in disks:
@@ -254,9 +267,24 @@ class StorageTrial(Drill):
         if cluster.running(victim):
             work, amount = self._interrupted if repeats else (WRITES, BATCH)
             await self._perform(cluster, work, amount, random)
+        if cluster.running(victim):
+            await self._read_survivor(cluster, random, takes_over=takes_over)
         await self._kill(cluster, victim)
         cluster.allow_exit(victim, is_allowed=False)
         self._is_failing = False
+
+    async def _read_survivor(
+        self, cluster: ClusterControl, random: Random, *, takes_over: bool
+    ) -> None:
+        """Read through a victim that has carried on, because its restart discards its memory."""
+        victim = self._work.victim
+        if takes_over and self._writers and victim not in await cluster.leaders():
+            # This is no step of its own, because the victim must still be allowed to exit.
+            cluster.note(HAND_OVER, victim)
+            await self._swap_sides(cluster)
+            await self._visit_victim(cluster, self._writers, random, self.ledger.written)
+        else:
+            await self.tour.read_in_place(victim, random)
 
     async def _kill(self, cluster: ClusterControl, victim: int) -> None:
         """Kill the victim, and empty its page cache, which still has the data of a failed sync."""

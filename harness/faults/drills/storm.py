@@ -5,12 +5,14 @@ simulators of FoundationDB and TigerBeetle, it draws a few kinds of fault for ea
 mix. A step replaces the previous fault of its kind, and leaves all others in place. It comes at an
 election, after a write has been served, or a random time after the last step.
 
-Slow links widen every race. There are few requests, because each write repairs the nodes' logs.
+Slow links widen every race. Most trials have few requests, because each write repairs the nodes' logs.
+Others have floods and long values, which reach snapshots and limits in bytes. Before it heals the cluster,
+a trial reads each replica.
 """
 
 from collections.abc import Iterator, Sequence
 from functools import partial
-from itertools import count, permutations, product
+from itertools import combinations, count, permutations, product
 from random import Random
 from typing import Annotated, Any, Final, Literal, TypeAlias
 
@@ -19,18 +21,21 @@ from msgspec import Meta
 
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.partitions import Cut, alone, apart, cut_links
+from gong.harness.concurrency.waiting import notify, until
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.drills.drill import Drill
 from gong.harness.faults.drills.timing import DELAY_MIN_S, heartbeat_s
+from gong.harness.faults.drills.tour import HAND_OVER
 from gong.harness.faults.fault import Actions, Need
 from gong.harness.faults.moments.traffic import wait_messages
 from gong.harness.faults.plan import Moment, Seconds, Step
-from gong.harness.faults.record import AUDIT
 from gong.harness.streams import stream
+from gong.harness.workloads.write_once import VALUE_BYTES
 
 _Aim: TypeAlias = Literal["leader", "former leader", "follower", "target"]
 _Count: TypeAlias = Annotated[int, Meta(ge=0, le=1000)]
+_Size: TypeAlias = Annotated[int, Meta(ge=0)]
 
 STEPS: Final = 12
 """The faults of one trial, including the steps that heal one."""
@@ -59,10 +64,17 @@ _BEATS_MIN: Final = 5
 _FAILOVER_MAX_S: Final = 40.0
 _WAIT: Final = 3
 """A step waits for so many failovers. The other times of a storm are in that unit too."""
+_FLOOD_WAITS: Final = 5
+"""A flood delays the next step by at most so many of those waits."""
 _DELAYS: Final = (0.01, 0.04, 0.1, 0.2)
 """The longest delay of a link. With the last, many votes are split."""
-_FLOOD, _WRITERS = 40, 4
-"""A flood of writes leaves a node so far behind that it needs several batches, or a snapshot."""
+_FLOODS: Final = (0, 0, 0, 5, 20, 75)
+"""The writes of each of a trial's two floods. After the largest, a node needs a snapshot to catch up."""
+_WRITERS: Final = (1, 4, 12)
+_SIZES: Final = ((), VALUE_BYTES, (0, 1000, 16_000, 16_000))
+"""The lengths of a trial's values. Long ones reach a limit in bytes with few requests."""
+_KEYS_MAX: Final = 32
+"""Each node is asked for all keys of a trial, so its further writes replace or delete values."""
 
 
 class Storm(Drill):
@@ -83,9 +95,14 @@ class Storm(Drill):
 
     @property
     def actions(self) -> Actions:
-        """An action for each kind of fault, one that heals a fault, and one that awaits a write."""
+        """An action for each kind of fault, one that heals a fault, and those that send requests."""
         faults = {kind: partial(self._strike, kind) for kind in KINDS}
-        return {**faults, "heal": self._heal_one, "serve": self._serve}
+        requests: Actions = {
+            "values": self._choose_values,
+            "serve": self._serve,
+            "read": self._read,
+        }
+        return {**faults, **requests, "heal": self._heal_one, HAND_OVER: self._hand_over}
 
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step]:
         """Propose each step in view of the faults that are in place."""
@@ -93,6 +110,9 @@ class Storm(Drill):
         outages = [kind for kind in allowed if _general(kind) in _OUTAGE_WEIGHTS]
         weights = [_OUTAGE_WEIGHTS[_general(kind)] for kind in outages]
         kinds = random.choices(outages, weights) if outages else []
+        # With five nodes or more, a minority may consist of several.
+        shapes = SHAPES[: 1 if len(cluster.nodes) < 5 else 2]
+        self._may_cut, self._may_forget = {*shapes} <= {*allowed}, "kill-all" not in allowed
         if kinds and not cluster.stats.elections_s:
             yield from self._timing_steps(kinds[0])
         # The kind with the fewest trials gets its turn, so that a short search has them all.
@@ -102,27 +122,47 @@ class Storm(Drill):
         cluster.stats.styles += dict.fromkeys(kinds)
         if "slow" in allowed:
             yield _step("slow", {})
-        floods = random.choice((0, 0, 1))
-        reset_share = random.choice((0.3, 1.0)) if "break" in allowed else 0.0
-        for _ in range(STEPS if kinds else 0):
-            when = self._draw_moment(random)
-            if when.pop("serves", False):
-                is_flood = floods and (self._cuts or self._down or self._paused)
-                floods -= bool(is_flood)
-                options = {"within_s": self._wait_s, "writes": _FLOOD if is_flood else 0}
-                yield _step("serve", options, **when)
-                when = {}
-            yield self._draw_step(kinds, when, random, resets=random.random() < reset_share)
         if kinds:
-            yield _step("serve", {"within_s": self._wait_s})
+            reset_share = random.choice((0.3, 1.0)) if "break" in allowed else 0.0
+            yield from self._walk(kinds, reset_share, random)
+            yield from self._reading_steps(resets=random.random() < reset_share)
+
+    def _walk(self, kinds: Sequence[str], reset_share: float, random: Random) -> Iterator[Step]:
+        """Propose the load and the faults. A majority that has stalled ends the walk."""
+        if sizes := random.choice(_SIZES):
+            yield _step("values", {"sizes": [*sizes]})
+        writes = random.choice(_FLOODS)
+        floods = random.sample(range(STEPS), 2) if writes else []
+        for number in range(STEPS):
+            when = self._draw_moment(random)
+            if when.pop("serves", False) or number in floods:
+                flood = _draw_flood(writes, random) if number in floods else {}
+                yield self._serve_step({"within_s": self._wait_s, **flood}, **when)
+                when = {}
+            if self._has_stalled:
+                return
+            yield self._draw_step(kinds, when, random, resets=random.random() < reset_share)
+        yield self._serve_step({"within_s": self._wait_s})
+
+    def _reading_steps(self, *, resets: bool) -> Iterator[Step]:
+        """Propose a tour. If that is impossible, the followers may still serve reads."""
+        nodes = self._cluster.nodes
+        if self._may_cut and len(nodes) > 2 and self.ledger.hold.can_do_without(()):
+            yield from self.tour.steps(resets=resets)
+        for node in self._viable():
+            if node not in self.tour.visited and not self._has_stalled:
+                yield _step("read", {}, target=node)
+
+    def _serve_step(self, options: dict[str, Any], **when: Any) -> Step:  # noqa: ANN401
+        return _step("serve", options | {"may_cut": self._may_cut}, **when)
 
     def _timing_steps(self, outage: str) -> Iterator[Step]:
         """Measure the failover. If the leader is unknown, take out each node in turn."""
         nodes = self._cluster.nodes
         for node in [self._leader] if self._has_leaders else nodes:
-            yield _step(outage, {"aim": "target"}, target=node)
+            yield _step(outage, {"aim": "target", **self._kill_options(outage)}, target=node)
             within_s = _FAILOVER_MAX_S if len(nodes) > 2 else self._wait_s
-            yield _step("serve", {"within_s": within_s, "is_timed": True})
+            yield self._serve_step({"within_s": within_s, "is_timed": True})
 
     def _draw_moment(self, random: Random) -> dict[str, Any]:
         """Return the fields of a `Step` that say when it is due, and whether a write comes first."""
@@ -156,17 +196,24 @@ class Storm(Drill):
             options["resets"] = resets
         elif kind.startswith("kill"):
             options["restarts"] = kind == "kill-all" or random.random() < 0.5
-        return _step(kind, options, **when)
+        return _step(kind, options | self._kill_options(kind), **when)
+
+    def _kill_options(self, kind: str) -> dict[str, bool]:
+        """A system that cannot lose all nodes at once may keep its state only in memory."""
+        return {"may_forget": True} if kind.startswith("kill") and self._may_forget else {}
 
     async def perform_trial(self, cluster: ClusterControl, random: Random) -> None:
-        """Perform the steps, heal everything, and read what the trial has written."""
+        """Perform the steps, heal everything, and read again what the trial has written."""
         own = stream(random.random(), "trial")  # a replay draws nothing for its steps
         self._cluster = cluster
         self._cuts: list[Cut] = []
         self._delays_s: dict[Cut, float] = {}
         self._down: list[int] = []
         self._paused: list[int] = []
+        self._starting: list[int] = []
         self._replaced: list[int] = []
+        self._sizes: Sequence[int] = ()
+        self._has_stalled = False
         self._leader = self._former = self._reader = cluster.nodes[0]
         self._load_share = own.choice((0, 0.5))
         """The writes of the load reuse a few keys, which shows a request that is applied twice."""
@@ -174,7 +221,8 @@ class Storm(Drill):
             self._beat_s = await heartbeat_s(cluster, self.ledger.timeout_s)
             self._has_leaders = bool(await cluster.leaders()) or cluster.has_leaders
             # Further faults might free a cluster that is stuck, and so hide that from the checks.
-            if await self._find_server(self.ledger.patience_s + _WAIT * self._wait_s, own) is None:
+            server = await self._find_server(self.ledger.patience_s + _WAIT * self._wait_s, own)
+            if not (server or await self.ledger.hold_majority(cluster.nodes, own)):
                 return
             async with trio.open_nursery() as self._restarts:
                 async with trio.open_nursery() as self._requests:
@@ -184,9 +232,7 @@ class Storm(Drill):
                 await self.heal(cluster)
                 await cluster.set_links(None)  # a restart may not finish before this
                 await cluster.resume()
-            await cluster.undo()
-            cluster.begin(step=AUDIT)
-            await self.ledger.audit(own)
+            await self.heal_and_read(cluster, own)
 
     async def heal(self, cluster: ClusterControl) -> None:
         """Set the clocks to the true time."""
@@ -235,10 +281,19 @@ class Storm(Drill):
                 self._replaced.append(self._leader)
             self._former, self._leader = self._leader, node
 
+    async def _choose_values(
+        self, _cluster: ClusterControl, _random: Random, *, sizes: list[_Size]
+    ) -> None:
+        """Give each further value one of these lengths, as far as the system allows."""
+        self._sizes = sizes
+
     async def _write(self, node: int, random: Random) -> bool:
         if random.random() < self._load_share:
             return await self.ledger.write_from_load(node)
-        return await self.ledger.write(node, random)
+        size = random.choice(self._sizes) if self._sizes else 0
+        if len(keys := self.ledger.new_keys) >= _KEYS_MAX:
+            return await self.ledger.overwrite(node, random, size=size, among=keys)
+        return await self.ledger.write(node, random, size=size)
 
     async def _find_server(self, within_s: float, random: Random) -> int | None:
         """Return the first node that serves a write. A write that hangs does not delay the next."""
@@ -267,33 +322,103 @@ class Storm(Drill):
         random: Random,
         *,
         within_s: Seconds,
+        may_cut: bool = False,
         writes: _Count = 0,
+        writers: _Count = 4,
+        awaited: _Count | None = None,
         is_timed: bool = False,
     ) -> None:
-        """Wait for a write, and read from the nodes that may have missed it or an earlier one."""
+        """Wait for a write, and read from the nodes that may have missed it or an earlier one.
+
+        Then send a flood of `writes`. The next step comes when the `awaited` ones have been served.
+        """
         self._follow_leader(random)
         began = trio.current_time()
         server = await self._find_server(within_s, random)
         if is_timed:
             cluster.stats.elections_s.append(trio.current_time() - began if server else 0.0)
-        if server is None:
+        if (server := server or await self._hold(random, may_cut=may_cut)) is None:
             return
         for node in dict.fromkeys((self._former, random.choice(cluster.nodes))):
             if node not in (server, *self._down):
                 self._requests.start_soon(self.ledger.read_latest, node)
         await trio.sleep(self._beat_s / 10)  # the next fault must not overtake those reads
+        if self._reader != self._leader:  # a replica may show its state only while it leads
+            self._reader = self._leader
+            with trio.move_on_after(2 * self._wait_s):
+                await self.ledger.read_uncertain(server, random)
+        numbers, is_far_enough = iter(range(1, writes + 1)), trio.Event()
 
         async def flood() -> None:
-            for _ in range(writes // _WRITERS):
-                await self.ledger.write_from_load(server)
+            for number in numbers:
+                if not await self._write(server, random):
+                    break
+                if number == awaited:
+                    is_far_enough.set()
+            is_far_enough.set()
 
+        if writes and writers:
+            for _ in range(writers):
+                self._requests.start_soon(flood)
+            with trio.move_on_after(_FLOOD_WAITS * self._wait_s):
+                await is_far_enough.wait()
+
+    async def _hold(self, random: Random, *, may_cut: bool) -> int | None:
+        """Hold a majority that has not served, if there is one, and return the node that then does.
+
+        A correct system may be stalled by slow links, or by a node that reaches only some others.
+        """
+        nodes, majority = self._cluster.nodes, self._largest_group(random)
+        out = [node for node in nodes if node not in majority]
+        running = [node for node in out if node not in (*self._down, *self._paused)]
+        is_apart = not self._cuts or {*apart(majority, running)} <= {*self._cuts}
+        if not (majority and (is_apart or may_cut) and self.ledger.hold.can_do_without(out)):
+            return None
+        delays_s, self._delays_s = self._delays_s, {}
+        await (self._set_links() if is_apart else self._keep_together(majority, resets=False))
+        server = await self._find_server(self._wait_s, random)
+        server = server or await self.ledger.hold_majority(majority, random)
+        self._delays_s, self._has_stalled = delays_s, server is None
+        await self._set_links()
+        return server
+
+    def _largest_group(self, random: Random) -> Sequence[int]:
+        """Return as many healthy nodes as all reach each other, or none if they are no majority."""
+        nodes = self._cluster.nodes
+        healthy = [n for n in nodes if n not in (*self._down, *self._paused, *self._starting)]
+        for size in range(len(healthy), len(nodes) // 2, -1):
+            groups = combinations(healthy, size)
+            if connected := [g for g in groups if {*permutations(g, 2)}.isdisjoint(self._cuts)]:
+                return random.choice(connected)
+        return ()
+
+    async def _hand_over(
+        self, cluster: ClusterControl, random: Random, *, resets: bool = False
+    ) -> None:
+        """Replace all faults with the partition that lets the next node lead, and read through it."""
+        viable = self._viable()
+        majority = self.tour.next_majority([n for n in cluster.nodes if n not in viable], random)
+        if majority is None:
+            return
+        self._delays_s, self._paused = {}, []
+        await self.heal(cluster)
+        cluster.end_part("slow")
+        await self._keep_together(majority, resets=resets)
+        await cluster.resume()
+        await self._restart()
+        with trio.move_on_after(self.ledger.patience_s):
+            await until(lambda: {*self._starting}.isdisjoint(majority))
+        await self.tour.visit([n for n in majority if n not in self._starting], random)
+
+    async def _read(self, cluster: ClusterControl, random: Random) -> None:
+        """Read through the target, although it may not lead."""
         with trio.move_on_after(2 * self._wait_s):
-            if self._reader != self._leader:  # a replica may show its state only while it leads
-                self._reader = self._leader
-                await self.ledger.read_uncertain(server, random)
-            async with trio.open_nursery() as flooding:
-                for _ in range(_WRITERS):
-                    flooding.start_soon(flood)
+            await self.tour.read_in_place((cluster.targets or cluster.nodes)[0], random)
+
+    async def _keep_together(self, majority: Sequence[int], *, resets: bool) -> None:
+        out = [node for node in self._cluster.nodes if node not in majority]
+        kind = "partition-one" if len(out) == 1 else "partition-half"
+        await self._cut(kind, out, apart(out, majority), resets=resets)
 
     async def _strike(
         self,
@@ -306,6 +431,7 @@ class Storm(Drill):
         messages: _Count = 0,
         resets: bool = False,
         restarts: bool = False,
+        may_forget: bool = False,
         is_at_election: bool = False,
     ) -> None:
         """Send `writes`, let the leader receive a number of `messages`, and inject the fault."""
@@ -329,6 +455,8 @@ class Storm(Drill):
         match _general(kind):
             case "kill" | "kill-all":
                 await self._kill(kind, node, random)
+                if may_forget:
+                    self.ledger.hold.damaged.update(self._down)
                 if restarts:
                     await self._restart()
             case "pause":
@@ -340,9 +468,8 @@ class Storm(Drill):
             case "clock-jump":
                 self._move_clock(node, random)
             case shape:
-                await self._cut(
-                    kind, node, _cuts(shape, node, cluster.nodes, random), resets=resets
-                )
+                cuts = _cuts(shape, node, cluster.nodes, random)
+                await self._cut(kind, [node], cuts, resets=resets)
 
     async def _heal_one(
         self, cluster: ClusterControl, random: Random, *, resets: bool = False
@@ -351,14 +478,14 @@ class Storm(Drill):
         faults = {"cuts": self._cuts, "down": self._down, "paused": self._paused}
         match random.choice([name for name, nodes in faults.items() if nodes] or ["cuts"]):
             case "cuts":
-                await self._cut("", self._leader, [], resets=resets)
+                await self._cut("", (), [], resets=resets)
             case "down":
                 await self._restart()
             case _:
                 self._paused = []
                 await cluster.resume()
 
-    async def _cut(self, kind: str, node: int, cuts: list[Cut], *, resets: bool) -> None:
+    async def _cut(self, kind: str, nodes: Sequence[int], cuts: list[Cut], *, resets: bool) -> None:
         """What the old cuts have held back arrives late, or with `resets` is lost with its connection."""
         cluster = self._cluster
         if resets and cluster.supports(Ability.BREAK):
@@ -370,7 +497,7 @@ class Storm(Drill):
         cluster.end_part("partition")
         if cuts:
             details = describe_cuts(cluster, _general(kind).removeprefix("partition-"), cuts)
-            cluster.begin_part("partition", kind, node, details=details)
+            cluster.begin_part("partition", kind, *nodes, details=details)
 
     async def _slow(self, random: Random) -> None:
         """Give each link its own delay. A request needs several trips within the client's timeout."""
@@ -402,6 +529,7 @@ class Storm(Drill):
         if cluster.has_clocks:
             offset_s = random.choice((-1, 1)) * random.choice((self._wait_s, 60, 3600))
             cluster.clock(node).set(offset_s)
+            cluster.stats.expects_progress = False  # a lease may now last for an hour
             cluster.begin_part(f"clock {node}", "clock-jump", node, details={"offset_s": offset_s})
 
     async def _pause(self, node: int) -> None:
@@ -430,10 +558,14 @@ class Storm(Drill):
         down, self._down = cluster.colocated(*self._down), []
 
         async def start() -> None:
-            await cluster.start(*down, grace_s=2 * STEPS * self._wait_s)
+            grace_s = 2 * STEPS * self._wait_s + self.ledger.hold.longest_s
+            await cluster.start(*down, grace_s=grace_s)
+            self._starting = [node for node in self._starting if node not in down]
             is_healthy.set()
+            notify()
 
         if down:
+            self._starting += down
             self._restarts.start_soon(start)
             with trio.move_on_after(self._failover_s):
                 await is_healthy.wait()
@@ -441,6 +573,12 @@ class Storm(Drill):
 
 def _step(kind: str, options: dict[str, Any], **fields: Any) -> Step:  # noqa: ANN401
     return Step(kind=kind, options=options, stays=True, **fields)
+
+
+def _draw_flood(writes: int, random: Random) -> dict[str, int]:
+    """Return the options of a flood. Half of the floods are still going on at the next fault."""
+    awaited = random.choice((writes, random.randint(1, writes)))
+    return {"writes": writes, "writers": random.choice(_WRITERS), "awaited": awaited}
 
 
 def _general(kind: str) -> str:

@@ -44,10 +44,14 @@ class Work:
         """Wait for a failover, and return whether a node serves. In some systems, only the leader does."""
         if not self._cluster.running(self.victim):
             return False
-        others = [node for node in self._cluster.nodes if node not in (self.victim, *outside)]
-        server = await self._ledger.find_server([self.victim, *others], random, is_read=is_read)
+        server = await self._ledger.find_server(self.majority(outside), random, is_read=is_read)
         self.server = server or self.victim
         return server is not None
+
+    def majority(self, outside: Collection[int]) -> list[int]:
+        """Return the nodes that are not `outside`, beginning with the victim."""
+        others = (node for node in self._cluster.nodes if node not in (self.victim, *outside))
+        return [self.victim, *others]
 
     async def perform(self, work: str, amount: float, random: Random) -> None:
         """Send so many requests, wait for so many seconds, or call a method of maintenance once."""

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.drills import storm
 from gong.harness.faults.drills.catching_up import WRITES
+from gong.harness.faults.drills.hold import USUAL_HOLD_S
 from gong.harness.faults.drills.quorums import RESETS, STEPS
 from gong.harness.faults.drills.storage import GROUPS, SoleWitness
 from gong.harness.faults.drills.work import BATCH, BULK_WRITES
@@ -142,9 +143,9 @@ def storms(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Spend the allowance on trials, and tell the drill which kinds of fault it may draw."""
     profile = _before_trials(rate=(10, 20), clients=(12,), keys=(1, 2), fits_transactions=True)
     drawn = profile(faults, situation) | _standing_in(faults[0], (), situation)
-    trials = min(_trials(situation, 10 * storm.STEPS, 2 * _TRIAL_S, starts=3), 20)
-    keys = 4 * storm.STEPS * trials
-    drawn = _sized(drawn, situation, trials, length_s=6 * _TRIAL_S * (trials + 1), keys=keys)
+    trials = min(_trials(situation, 15 * storm.STEPS, 2 * _TRIAL_S, starts=3), 20)
+    keys, length_s = 4 * storm.STEPS * trials, 6 * _TRIAL_S * trials + USUAL_HOLD_S
+    drawn = _sized(drawn, situation, trials, length_s=length_s, keys=keys)
     kinds = _kinds_of_storms(situation)
     drawn["handover"] = replace(drawn["handover"] or Handover(), storm_kinds=kinds)
     return drawn
@@ -178,7 +179,8 @@ def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Take the settings with which the nodes compact their logs."""
     drawn = _before_trials(rate=(10, 20), clients=(6,), has_all_settings=True)(faults, situation)
     trials = min(_trials(situation, WRITES + 6 * BATCH, _TRIAL_S), 10)  # two of each style
-    return _sized(drawn, situation, trials, length_s=4 * _TRIAL_S * trials, keys=3 * BATCH * trials)
+    length_s = 4 * _TRIAL_S * trials + USUAL_HOLD_S
+    return _sized(drawn, situation, trials, length_s=length_s, keys=3 * BATCH * trials)
 
 
 def of_snapshot_crashes(situation: Situation) -> list[str] | None:

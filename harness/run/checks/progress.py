@@ -7,12 +7,13 @@ a stall, because it may be a write, but it proves no progress either.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Final
 
 from gong.harness.faults.execution.progress import PATIENCE_S
 from gong.harness.faults.interface import BOUND_DEFAULT_S
+from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.refusals import predictions_of
@@ -38,9 +39,19 @@ class _Period:
     end: float
     faults: Sequence[Fault]
     majority: frozenset[str]
+    held: Sequence[str] = ()
+    """The names of the majority's nodes, if a drill has waited for them."""
+    grace_s: float = 0.0
+    """What the drill has added to the bound, because of its earlier faults."""
+    is_cut_short: bool = False
 
-    def __str__(self) -> str:
-        return " and ".join(map(str, self.faults))
+    def describe(self, nodes: int) -> str:
+        if not self.held:
+            faults = " and ".join(map(str, self.faults))
+            return f"{faults} left {len(self.majority)} of {nodes} nodes up and connected"
+        if len(self.held) == 1:
+            return f"{self.held[0]} was up"
+        return f"{', '.join(self.held[:-1])} and {self.held[-1]} were up and connected"
 
 
 def check_progress(run: EndedRun) -> list[Finding]:
@@ -58,18 +69,9 @@ def check_progress(run: EndedRun) -> list[Finding]:
     if not promised_s:  # the table and the check of the failovers report these
         slow = [timeline.faults[f.number] for f in failovers if _explains_stall(f, bound_s)]
         periods = [each for each in periods if each.faults[0] not in slow]
-    found = next(_stalls(run, Service(timeline), periods, bound_s), None)
-    if found and (predictions := predictions_of(run.test.own_workload, run.history, run.verdict)):
-        service = Service(timeline, is_predicted=predictions.is_predicted)
-        found = next(_stalls(run, service, periods, bound_s), None)
-    if found:
-        period, (start, end, shard, _) = found
-        writes = "write" if shard is None else f"write of shard {shard}"
-        stall = (
-            f"no progress: no {writes} succeeded for {(end - start) / NS_PER_S:.1f} s, "
-            f"starting at {(start - timings.calls[0]) / NS_PER_S:.1f} s, although {period} "
-            f"left {len(period.majority)} of {len(run.nodes)} nodes up and connected"
-        )
+    holds = [*_holds(run)] if timings.calls else []
+    if found := _first_stall(run, [*periods, *holds], bound_s):
+        stall, end = _describe(run, *found), found[1].end
         if promised_s is None:
             advice = (
                 "Look in their logs for what they waited for. If the system only needs longer, "
@@ -79,11 +81,39 @@ def check_progress(run: EndedRun) -> list[Finding]:
             return [Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=_KIND, time=time)]
         text = f"{stall}; the promise is {bound_s:g} s"
         return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
+    # The time limit may have ended a hold after the bound, but within its grace.
+    unfinished = [replace(each, grace_s=0) for each in holds if each.is_cut_short]
+    if found := _first_stall(run, unfinished, bound_s):
+        text = (
+            f"{_describe(run, *found)}. The run ended before gong could tell whether the system "
+            f"was only slow; {run.more_time}"
+        )
+        return [Finding(Level.INCONCLUSIVE, text, UNLESS_FAILED, kind=_KIND)]
     if promised_s is None:
         return []
     doubts = () if run.options.vary else unconfirmed_delays(failovers, promised_s)
     unconfirmed = findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=_KIND)
     return [_evidence(run, periods, bound_s), *unconfirmed]
+
+
+def _first_stall(
+    run: EndedRun, periods: Sequence[_Period], bound_s: float
+) -> tuple[_Period, Stall] | None:
+    """A refusal that the model predicts is no sign of a stall, but it is costly to find out."""
+    found = next(_stalls(run, Service(run.timeline), periods, bound_s), None) if periods else None
+    if found and (predictions := predictions_of(run.test.own_workload, run.history, run.verdict)):
+        service = Service(run.timeline, is_predicted=predictions.is_predicted)
+        return next(_stalls(run, service, periods, bound_s), None)
+    return found
+
+
+def _describe(run: EndedRun, period: _Period, stall: Stall) -> str:
+    writes = "write" if stall.shard is None else f"write of shard {stall.shard}"
+    return (
+        f"no progress: no {writes} succeeded for {(stall.end - stall.start) / NS_PER_S:.1f} s, "
+        f"starting at {(stall.start - run.timeline.timings.calls[0]) / NS_PER_S:.1f} s, "
+        f"although {period.describe(len(run.nodes))}"
+    )
 
 
 def _explains_stall(failover: Failover, bound_s: float) -> bool:
@@ -154,6 +184,22 @@ def _periods(run: EndedRun) -> Iterator[_Period]:
             yield _Period(start, end, active, everyone - broken)
 
 
+def _holds(run: EndedRun) -> Iterator[_Period]:
+    """Yield the periods in which a drill has waited for a majority, and no other fault was in place."""
+    events = [each for each in run.history.annotations if each.f in {HOLD, HOLD_ENDS}]
+    for begin, end in zip(events[::2], events[1::2], strict=False):
+        assert begin.time is not None
+        assert end.time is not None
+        assert isinstance(begin.value, dict)
+        assert isinstance(end.value, dict)
+        faults = [f for f in run.timeline.faults if f.start < end.time and begin.time < f.end]
+        if len(faults) <= 1:
+            nodes, grace_s = begin.value["nodes"], begin.value["grace_s"]
+            majority = frozenset(map(node_number, nodes))
+            is_cut_short = end.value["is_cut_short"]
+            yield _Period(begin.time, end.time, faults, majority, nodes, grace_s, is_cut_short)
+
+
 def _is_confined(fault: Fault) -> bool:
     """Return whether the fault takes out its nodes, and is known to leave the others alone."""
     if not (fault.declared.is_confined and fault.nodes):
@@ -170,7 +216,7 @@ def _stalls(
     chooses_node = "served_by" in run.observed.start.client
     for period in periods:
         for stall in service.stalls(
-            period.start, period.end, bound_s=bound_s, patience_s=PATIENCE_S
+            period.start, period.end, bound_s=bound_s + period.grace_s, patience_s=PATIENCE_S
         ):
             unserved = operations_at(run.history.operations, stall.unserved)
             refusing = {node_number(str(each.node)) for each in unserved}

@@ -70,6 +70,12 @@ def test_a_read_fails_in_a_compaction(tmp_path, workload):
     assert "and before `read " in result["counterexample"]["explanation"]
 
 
+def test_a_node_that_survives_a_disk_error_is_read_before_its_restart(tmp_path):
+    result = run(tmp_path, "Maintained", only("disk-read-error"), "bug=forgotten-values").result
+    assert result["verdict"] == "not-linearizable"
+    assert "disk-read-error" in result["counterexample"]["explanation"]
+
+
 def test_a_node_crashes_again_after_it_has_appended_to_a_torn_log(tmp_path):
     result = run(
         tmp_path, "Plain", "sole-witness,-kill,-disk-error,-disk-full", "bug=torn-log", trials=14

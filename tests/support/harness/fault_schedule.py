@@ -101,6 +101,7 @@ class Run:
             fault_stats=self.stats,
             left_out=more.pop("left_out", ()),
             failover_bound_s=more.pop("bound_s", 10),
+            progress_limits=more.pop("progress_limits", None),
         )
         self.schedule = Schedule(
             target,

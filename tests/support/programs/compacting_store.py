@@ -35,6 +35,12 @@ class Store:
     def compact(self):
         with self._lock:
             values, self._log_bytes = {}, 0
+            if self._bug == "forgotten-values":
+                try:
+                    self._load()
+                except OSError:
+                    self._values = {}  # the files are intact, so a restart repairs this
+                    raise
             with suppress(*[OSError] if self._bug == "ignored-read-error" else []):
                 values = self._load()
             if self._bug == "early-truncation":

@@ -6,11 +6,17 @@ import pytest
 import trio
 
 from gong.harness.cluster.network.interface import Ability
+from gong.harness.cluster.shards import ReplicaSets
 from gong.harness.faults.drills.ledger import Ledger
+from gong.harness.faults.interface import ProgressLimits
+from gong.harness.faults.plan import Step
+from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.faults.selection import registry_with
 from gong.harness.timeline.faults import separate_faults
 from gong.harness.workloads import Request, Workload
-from gong.history import History
+from gong.harness.workloads.load import Answered
+from gong.harness.workloads.steering import DrillKeys
+from gong.history import Fail, History, Ok
 from tests.support.harness.fault_schedule import Cluster, Links, Run, fault
 
 pytestmark = pytest.mark.slow
@@ -30,6 +36,7 @@ class Replicas(Cluster):
         super().__init__(failover_s=failover_s)
         self._directory, self.nodes, self.network = directory, range(1, size + 1), Breakable()
         self.leader, self.paused, self.is_stuck = 1, set(), False
+        self.up_to_date, self.served, self.needs_all = self.nodes, [], False
         self.pause, self.resume = self.paused.add, self.paused.discard
 
     def log_of(self, node):
@@ -42,33 +49,55 @@ class Replicas(Cluster):
         await trio.lowlevel.checkpoint()
         return [self.leader]
 
-    def has_majority(self, node):
+    def peers_of(self, node):
         running = {*self.nodes} - self.down - self.paused
-        peers = [n for n in running if {(n, node), (node, n)}.isdisjoint(self.network.cuts)]
-        return node in running and 2 * len(peers) > len(self.nodes) and not self.is_stuck
+        linked = [n for n in running if {(n, node), (node, n)}.isdisjoint(self.network.cuts)]
+        return linked if node in running else []
+
+    def has_majority(self, node):
+        return 2 * len(self.peers_of(node)) > len(self.nodes) and not self.is_stuck
+
+    def may_win(self, node):
+        return self.has_majority(node) and node in self.up_to_date
+
+    def serve(self, node, request):
+        if node != self.leader or not self.has_majority(node):
+            return False
+        if self.needs_all and len(self.peers_of(node)) < len(self.nodes):
+            return False
+        if request.f != "get":
+            self.up_to_date = self.peers_of(node)
+        self.served.append((node, request))
+        return True
 
     async def elect(self):
         while True:
             await trio.sleep(self._failover_s / 20)
             if not self.has_majority(self.leader):
                 await trio.sleep(self._failover_s)
-                self.leader = next(filter(self.has_majority, self.nodes), self.leader)
+                self.leader = next(filter(self.may_win, self.nodes), self.leader)
 
 
 @pytest.fixture
 def storm(tmp_path, monkeypatch):
-    async def perform(*left_out, size=3, failover_s=1.0, plan=None, is_stuck=False):
+    async def perform(*left_out, size=3, failover_s=1.0, plan=None, shards=None, **flaws):
         cluster = Replicas(tmp_path, size, failover_s)
-        cluster.is_stuck = is_stuck
+        vars(cluster).update(flaws)
 
-        async def write(_ledger, node, _request):
+        async def send(_ledger, node, request=None, *, is_read=False):
             await trio.sleep(0.01)
-            return node == cluster.leader and cluster.has_majority(node)
+            request = request or Request("get" if is_read else "put", "load")
+            response = Ok if cluster.serve(node, request) else Fail
+            return Answered(request, response(process=0, f=request.f))
 
-        monkeypatch.setattr(Ledger, "_write", write)
+        monkeypatch.setattr(Ledger, "send", send)
         trials = plan or [fault("storm", seed, 0.1, seed=seed) for seed in range(6)]
-        run = Run(cluster, *trials, kinds=registry_with((), left_out))
-        run.gate.steering.workload = Workload(Request("get"), model="kv")
+        limits = ProgressLimits(spare_nodes=(size - 1) // 2, margin_s=7, recovery_s=30)
+        run = Run(cluster, *trials, kinds=registry_with((), left_out), progress_limits=limits)
+        run.cluster, run.stats.replica_sets = cluster, ReplicaSets(shards or {})
+        steering, keys = run.gate.steering, [f"k{number}" for number in range(1000)]
+        steering.workload = Workload(Request("get"), model="kv", operations=("get", "put"))
+        steering.is_playing, steering.keys = True, DrillKeys(unused=keys, value_bytes_max=10_000)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(cluster.elect)
             await run.schedule.run(trio.current_time() + 100_000)
@@ -103,17 +132,81 @@ async def test_a_kill_overlaps_a_partition_that_outlasts_it(autojump_clock, stor
 async def test_exclusions_leave_only_the_other_kinds(autojump_clock, storm):
     run = await storm("-partition", "-kill", "-kill-all", "-slow", "-break")
     kinds = {step.kind for trial in run.stored for step in trial.steps}
-    assert kinds == {"kill-leader", "pause", "serve", "heal"}
+    assert kinds == {"kill-leader", "pause", "serve", "heal", "values", "read"}
+    assert not any(part.cut for part in parts_of(run))
 
 
 @pytest.mark.parametrize("failover_s", [1, 20])
 async def test_the_waits_scale_to_the_failover(autojump_clock, storm, failover_s):
     run = await storm(failover_s=failover_s)
-    assert failover_s < run.stored[-1].steps[-1].options["within_s"] / 3 < 2 * failover_s
+    last = [step for step in run.stored[-1].steps if step.kind == "serve"][-1]
+    assert failover_s < last.options["within_s"] / 3 < 2 * failover_s
 
 
-async def test_a_cluster_that_is_stuck_is_left_to_the_checks(autojump_clock, storm):
-    assert (await storm(is_stuck=True)).stats.faults == {}
+def holds_of(run):
+    """Return the majority, the grace and the length of each hold."""
+    events = [each for each in run.annotations if each.f in {HOLD, HOLD_ENDS}]
+    return [
+        (begin.value["nodes"], begin.value["grace_s"], round((end.time - begin.time) / 1e9, 2))
+        for begin, end in zip(events[::2], events[1::2], strict=True)
+    ]
+
+
+def trial_of(*steps):
+    steps = (Step(kind=kind, options=options, seed=1, stays=True) for kind, options in steps)
+    return [fault("storm", 0, 0.1, steps=tuple(steps))]
+
+
+async def test_a_cluster_that_is_stuck_is_held_once_and_gets_no_fault(autojump_clock, storm):
+    run = await storm(is_stuck=True)
+    assert run.stats.faults == {}
+    [(nodes, grace_s, length_s)] = holds_of(run)
+    assert (nodes, length_s) == (["n1", "n2", "n3"], pytest.approx(grace_s + 17, abs=0.01))
+
+
+FOLLOWER = {"aim": "follower"}
+SERVE, SERVE_APART = (("serve", {"within_s": 1, "may_cut": each}) for each in (False, True))
+
+
+@pytest.mark.parametrize(
+    ("steps", "shards", "graces_s"),
+    [
+        ([("pause", FOLLOWER), SERVE], None, [pytest.approx(2.5, abs=0.5)]),
+        ([("kill", FOLLOWER), ("heal", {}), ("pause", FOLLOWER), SERVE], None, [30]),
+        ([("partition-one-way", FOLLOWER), SERVE_APART], None, [pytest.approx(2.5, abs=0.5)]),
+        ([("partition-one-way", FOLLOWER), SERVE], None, []),
+        ([("kill", {"may_forget": True}), ("heal", {}), ("pause", FOLLOWER), SERVE], None, []),
+        ([("kill", {}), ("pause", FOLLOWER), SERVE], None, []),
+        ([("pause", FOLLOWER), SERVE], {1: ("a",), 2: ("b",), 3: ("c",)}, []),
+    ],
+    ids=["plain", "restart", "cut off", "no cuts", "no disk", "no majority", "shards"],
+)
+async def test_only_a_majority_that_should_serve_is_held(
+    autojump_clock, storm, steps, shards, graces_s
+):
+    run = await storm(plan=trial_of(*steps), shards=shards, needs_all=True)
+    assert [grace_s for nodes, grace_s, _ in holds_of(run) if len(nodes) == 2] == graces_s
+
+
+@pytest.mark.parametrize("size", [3, 5])
+async def test_each_node_leads_and_is_read_before_the_healing(autojump_clock, storm, size):
+    for seed in range(8):
+        run = await storm(size=size, plan=[fault("storm", 0, 0.1, seed=seed)])
+        first = next(request.key for _, request in run.cluster.served if request.key != "load")
+        readers = {n for n, each in run.cluster.served if (each.f, each.key) == ("get", first)}
+        assert readers == {*run.cluster.nodes}, seed
+        assert holds_of(run) == [], seed
+
+
+async def test_the_trials_vary_their_values_their_floods_and_their_writers(autojump_clock, storm):
+    run = await storm(plan=[fault("storm", seed, 0.1, seed=seed) for seed in range(20)])
+    floods = [s.options for trial in run.stored for s in trial.steps if "writers" in s.options]
+    assert len({each["writes"] for each in floods}) == 3
+    assert len({each["writers"] for each in floods}) == 3
+    assert {each["awaited"] < each["writes"] for each in floods} == {False, True}
+    sizes = {len(request.value) for _, request in run.cluster.served if request.value}
+    assert {8, 1000, 10_000} <= sizes
+    assert max(sizes) == 10_000
 
 
 async def test_any_step_works_without_the_others(autojump_clock, storm):

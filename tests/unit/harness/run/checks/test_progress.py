@@ -8,6 +8,7 @@ from trio.testing import MockClock
 
 from gong import load
 from gong.harness.faults.execution.progress import ProgressWait
+from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
@@ -37,6 +38,8 @@ def findings(tmp_path):
                         recorder.annotate("nemesis", name, value | {"starts": number})
                     if second == 20:
                         recorder.annotate("nemesis", "heal", {"ends": number})
+                if "hold" in header and second in {2, 20}:
+                    recorder.annotate("nemesis", HOLD if second == 2 else HOLD_ENDS, header["hold"])
                 if "other" in header:
                     recorder.ok(recorder.invoke(0, header["other"], node="n2"), 7)
                 if "waiting" in header and second == 12:
@@ -152,6 +155,38 @@ def test_a_majority_that_was_disturbed_or_not_asked_is_not_accused(findings, fau
     found = findings(*faults, **options)
     assert not found.failures + found.suspected
     assert (found.gaps + found.notes)[0].startswith("the promise of progress was not tested")
+
+
+DRILL = ("storm", {"node": "n1", "declares": {"is_confined": False}})
+HELD = {"nodes": ["n2", "n3"], "grace_s": 10, "is_cut_short": False}
+
+
+def test_a_majority_that_a_drill_has_held_breaks_the_promise(findings):
+    [failure] = findings(DRILL, hold=HELD).failures
+    assert failure == (
+        "no progress: no write succeeded for 18.0 s, starting at 2.0 s, although n2 and n3 were up "
+        "and connected; the promise is 5 s"
+    )
+
+
+@pytest.mark.parametrize(
+    ("faults", "options"),
+    [
+        ([DRILL], {"hold": HELD | {"grace_s": 15}}),
+        ([DRILL], {"hold": HELD, "nodes": ["n2"]}),
+        ([DRILL, ("lose", {})], {"hold": HELD}),
+    ],
+    ids=["within its grace", "not asked", "disturbed"],
+)
+def test_a_hold_proves_no_stall_by_itself(findings, faults, options):
+    found = findings(*faults, **options)
+    assert not found.failures + found.suspected + found.gaps
+
+
+def test_a_hold_that_the_time_limit_has_ended_is_no_pass(findings):
+    found = findings(DRILL, hold=HELD | {"grace_s": 15, "is_cut_short": True})
+    assert not found.failures
+    assert found.gaps[0].endswith("whether the system was only slow; wait")
 
 
 def restarts(*plan, serves_from_s, promised_s=5, end=100):
