@@ -37,7 +37,7 @@ from benchmarks.cpu_time import children_cpu_s
 from benchmarks.scoreboard.__main__ import BUGS
 from benchmarks.tables import format_table
 from gong.harness.diagnosis.families import families_in
-from gong.harness.search.cpu_meter import tree_cpu_s
+from gong.harness.virtual.usage import tree_cpu_s
 from gong.history import load
 
 _GONG: Final = Path(sys.executable).with_name("gong")

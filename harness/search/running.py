@@ -260,6 +260,7 @@ class Search:
         self.tally.unfinished += 1
         mark = out.absolute() / f"{_MARK}{next(self._numbers)}"  # noqa: ASYNC240 - it is only a name
         allowance = self.tally.allowance(mark, is_length_drawn=not self.trial.has_time_limit)
+        allowance = dataclasses.replace(allowance, run_s=self.tally.run_limit_s(job.experience))
         allowance = dataclasses.replace(allowance, may_use_real_time=may_use_real_time)
         job = dataclasses.replace(job, allowance=allowance)
         result = await self.perform(job, out)
