@@ -138,7 +138,8 @@ def _whole(records: _Lined, key_fields: Sequence[str], source: str | None) -> _L
         if _is_unknown(response):
             record |= {"outcome": "info", "output": None}
         if key_fields:
-            record["key"] = _key(data, key_fields, line, source)
+            is_struct = isinstance(request, dict) and name_field(request) is not None
+            record["key"] = _key(request if is_struct else data, key_fields, line, source)
         found.append((line, record))
     return found
 

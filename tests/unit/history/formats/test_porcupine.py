@@ -181,3 +181,9 @@ def test_a_call_without_a_return_has_an_unknown_outcome(tmp_path):
 def test_a_file_that_cannot_be_understood_is_refused(records, words, tmp_path):
     with pytest.raises(HistoryError, match=words):
         loaded(records, tmp_path)
+
+
+def test_the_field_that_names_the_operation_may_be_a_part_of_the_key(tmp_path):
+    record = {"Input": {"type": "start", "id": "a"}, "Call": 0, "Output": 1, "Return": 1}
+    (operation,) = loaded([record], tmp_path, key_fields=["type", "id"]).operations
+    assert (operation.f, operation.key) == ("start", '["start","a"]')
