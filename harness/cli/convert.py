@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from gong.checker.answers import is_number, reports_failure
 from gong.checker.input.beginning import place_of
+from gong.checker.support.garbage import without_gc
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import (
     FIELDS,
@@ -77,6 +78,7 @@ Exit status: 0 success, 254 invalid arguments or input (nothing is written).
 @click.option(
     "--lossy", is_flag=True, help="Write OUT even if the conversion could change the verdict."
 )
+@without_gc()  # operations have no cycles, and each pass would traverse all of them
 def command(
     *,
     sources: tuple[str, ...],

@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from gong.checker.support.garbage import without_gc
 from gong.harness.cli import ExitCode, InputError, stores
 from gong.harness.cli.check import CheckOptions, history_options, quiet_report, refusal
 from gong.harness.cli.common_options import is_verbose, single_option
@@ -54,6 +55,7 @@ Examples:
 @click.option("--open", "opens", is_flag=True, help="Also show the page in a web browser.")
 @timeline_options
 @history_options
+@without_gc()  # operations have no cycles, and each pass would traverse all of them
 def command(
     run: Path,
     key: str | None,

@@ -11,6 +11,7 @@ from gong.checker import CheckerError, Model, ModelError, find_model
 from gong.checker.input.keys import with_keys_for
 from gong.checker.models import trusted_files
 from gong.checker.models.by_name import ALIASES
+from gong.checker.support.garbage import without_gc
 from gong.checker.verifier.certificate import (
     Certificate,
     CertificateError,
@@ -76,6 +77,7 @@ _LISTED_MAX: Final = 50
     show_default=True,
     help="The maximum number of search configurations to try when verifying a counterexample.",
 )
+@without_gc()  # operations have no cycles, and each pass would traverse all of them
 def command(
     *,
     file: str,
