@@ -98,8 +98,7 @@ def cut_down_within(
             keeps_half = not verdict.is_confirmed or verdict.counterexample.window
             share = check_meter.part(2 if keeps_half else 1)
             # The calls on other keys cannot be at fault, and would make each state large.
-            kept = {i for step in verdict.counterexample.window for i in step.keep or ()}
-            own = [one for one in part if one.index in kept] if kept and has_source(model) else part
+            own, _ = _on_own_key(part, verdict.counterexample, model)
             faulty = find_faulty_writes(own, model, culprit, share)
         is_known = faulty is not None or verdict.is_confirmed
         is_explained = is_known and class_model(model) is not None
@@ -118,9 +117,19 @@ def cut_down_within(
     return replace(verdict, counterexample=with_faulty_writes(verdict.counterexample, faulty))
 
 
+def _on_own_key(
+    part: list[Operation], found: Counterexample, model: Model
+) -> tuple[list[Operation], tuple[Step, ...]]:
+    """Take the first step of an excerpt if it deletes the other keys. The verifier confirms that it may."""
+    if not (found.window and found.window[0].rule is Rule.VALUES and has_source(model)):
+        return part, ()
+    kept = set(found.window[0].keep or ())
+    return [one for one in part if one.index in kept], found.window[:1]
+
+
 def _stays_long(part: list[Operation], found: Counterexample, model: Model) -> bool:
     """Whether shrinking could only delete reads between hundreds of updates, and no certificate would gain from that."""
-    if current_explaining().needs_core or found.is_brief or not has_source(model):
+    if current_explaining().needs_core or found.is_brief or found.window or not has_source(model):
         return False
     facts, start = Facts(model, part), next(o.call for o in part if o.index == found.operation)
     updates = sum(one.call < start and not facts.is_observer(one) for one in part)
@@ -135,7 +144,8 @@ def cut_at_culprit(
     if next(one.return_ for one in part if one.index == found.operation) is None:
         return found
     steps = found.window or (Step(rule=Rule.UNTIL, operation=found.operation),)
-    core = tuple(sorted(one.index for one in _left_by(steps, part, model)))
+    own, _ = _on_own_key(part, found, model)
+    core = tuple(sorted(one.index for one in _left_by(steps, own, model)))
     key = Step(rule=Rule.KEY, operation=found.operation, key=found.key)
     return replace(found, core=core, steps=(key, *steps))
 
@@ -174,13 +184,14 @@ def _cut_down(
     if found.is_brief and not (found.window and len(part) > _RECHECK_MAX):
         found = _in_full(part, model, found, meter)
         verdict = replace(verdict, counterexample=found)
-    core = shrink(part, model, found, meter)
+    own, to_own = _on_own_key(part, found, model)
+    core = shrink(own, model, found, meter)
     if core is None:
         return verdict
     # It keeps the same elements, or fewer.
     if any(step.rule is Rule.ELEMENTS for step in core.steps):
         taken = tuple(step for step in taken if step.rule is not Rule.ELEMENTS)
-    core = structs.replace(core, steps=(*taken, *core.steps))
+    core = structs.replace(core, steps=(*taken, *to_own, *core.steps))
     if not is_built_in(
         model
     ):  # shrinking may have used up the allowance, and must not have been in vain
