@@ -1,11 +1,12 @@
 """Find the value with which an object has probably begun, if that is not its model's initial state."""
 
 from collections.abc import Hashable, Iterable, Iterator
-from itertools import islice
+from itertools import chain, islice
 from math import inf
 from typing import Final, NamedTuple
 
 from gong.checker.input.interpretation import interpreted
+from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import OVERWRITES
@@ -73,7 +74,9 @@ def _on_key(history: History, index: int) -> Iterable[Operation]:
     if (keys := columns.native.key) is not None:
         indices = (other for other, word in enumerate(keys) if word == keys[index])
     calls, _ = columns.ranks
-    return (operations[other] for other in sorted(indices, key=calls.__getitem__))
+    ordered = sorted(indices, key=calls.__getitem__)
+    later = map(operations.__getitem__, ordered[_BEGINNING:])
+    return chain(operations_at(history, ordered[:_BEGINNING]), later)
 
 
 def _in_order(operations: Iterable[Operation]) -> Iterator[tuple[bool, Operation]]:

@@ -8,6 +8,8 @@ from gong.history import Operation
 
 def diagnose(case: Case, culprit: Operation) -> Finding | None:
     """Check whether more acquires had succeeded, by the end of `culprit`, than the releases allow."""
+    if culprit.f != "acquire":  # this saves a pass through the history
+        return None
     acquires = sorted((o for o in case.changes("acquire") if end(o) <= end(culprit)), key=end)
     if not acquires or acquires[-1] is not culprit:
         return None

@@ -23,6 +23,10 @@ UNSURE: Final = Deleted(-1, -1)
 """What a read of nil returned, if more than one version explains it."""
 
 
+_INTEGERS: Final = frozenset({int})
+"""The usual elements of a list, which are their own tokens."""
+
+
 class Unsound(Exception):
     """The evidence does not prove its claim. The message says why."""
 
@@ -159,7 +163,8 @@ class RecordedTransactions:
             elif is_ok:
                 values = () if value is None else value if self.has_lists else (value,)
                 require(isinstance(values, list | tuple), malformed)
-                found.append(Access(False, key, list(map(token, values))))
+                are_own = _INTEGERS.issuperset(map(type, values))
+                found.append(Access(False, key, list(values if are_own else map(token, values))))
             steps += [position] * (len(found) - len(steps))
         return found
 
