@@ -168,7 +168,10 @@ class _Lines:
             value = self._value_of(spelling)
             self._spellings.setdefault(spelling, self._line)
             return make, f, value, error
-        value, error = (self._value_of(spelling), error) if tab else _value_and_error(spelling)
+        is_one_value = tab or spelling in self._spellings  # most repeat that of their invocation
+        value, error = (
+            (self._value_of(spelling), error) if is_one_value else _value_and_error(spelling)
+        )
         if self.is_oldest and _is_keyword(value):
             return make, f, UNSET, jepsen.error(value)
         return make, f, value, error
