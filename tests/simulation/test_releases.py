@@ -68,6 +68,10 @@ def test_a_peers_snapshot_does_not_make_an_upgrade_of_all_members_need_the_opera
     assert "older-release-needed" not in run(world_of(17)).effects
 
 
+def test_a_member_that_learns_late_of_its_absence_gets_time_to_return():
+    assert run(world_of(1565)).failure is None
+
+
 def with_faults(seed, *faults):
     numbered = tuple(Fault(number=number, **fault) for number, fault in enumerate(faults))
     return structs.replace(world_of(seed), replicas=3, faults=numbered)
