@@ -2,7 +2,7 @@
 
 from collections import Counter
 from random import Random
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.handover import Handover
@@ -11,6 +11,9 @@ from gong.harness.faults.drills.tour import Tour
 from gong.harness.faults.fault import Kind, Need, Needs, Placement, Strategy, variant
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.record import AUDIT
+
+_AFTER_TOUR: Final = 8
+"""The keys that a trial reads once more if it has read all of them through each node."""
 
 
 class Drill(Strategy):
@@ -52,7 +55,10 @@ class Drill(Strategy):
         """Undo the trial's faults, and visit the whole cluster."""
         await cluster.undo()
         cluster.begin(step=AUDIT)
-        await self.tour.visit(random.sample(cluster.nodes, len(cluster.nodes)), random)
+        nodes = random.sample(cluster.nodes, len(cluster.nodes))
+        # After a whole tour, only the messages that the last cut has held back can do new damage.
+        keys = self.ledger.sample(random, _AFTER_TOUR) if self.tour.is_complete else None
+        await self.tour.visit(nodes, random, keys=keys)
 
 
 def handover_of(stats: FaultStats) -> Handover | None:

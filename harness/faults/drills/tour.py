@@ -31,11 +31,15 @@ class Tour:
         """The nodes that have been read while they led, as far as gong can tell."""
         self._is_stuck = False
 
+    @property
+    def is_complete(self) -> bool:
+        """Whether each of several nodes has been read."""
+        return len({*self.visited}) == len(self._cluster.nodes) > 1
+
     def steps(self, **options: object) -> Iterator[Step]:
         """Propose hand-overs until each node has led. An election may have another winner once."""
-        nodes = self._cluster.nodes
-        for _ in range(len(nodes) + 1):
-            if self._is_stuck or len({*self.visited}) == len(nodes):
+        for _ in range(len(self._cluster.nodes) + 1):
+            if self._is_stuck or self.is_complete:
                 break
             yield Step(kind=HAND_OVER, options=options, stays=True)
 
