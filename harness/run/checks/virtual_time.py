@@ -20,9 +20,9 @@ def check_busy_loops(run: EndedRun) -> Iterator[Finding]:
     if spin.first_began > successes[0]:
         at_s = (spin.began - run.timeline.timings.calls[0]) / NS_PER_S
         text = (
-            f"busy loop: a thread of {spin.node} stopped waiting at {at_s:.1f} s, and then spun for "
-            f"{spin.length_ns / NS_PER_S:.0f} s\n    Look in the node's log for what it did at "
-            "that time, such as handling an error or a closed connection"
+            f"busy loop: a thread of {spin.node} stopped waiting at {at_s:.1f} s, and then "
+            f"spun for {spin.length_ns / NS_PER_S:.0f} s\n    Look in the node's log for what it "
+            "did at that time, such as handling an error or a closed connection"
         )
         yield Finding(Level.SUSPECT, text, kind=FindingKind.BUSY_LOOP, time=spin.began)
 
