@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.attribution import set_up_of
 from gong.harness.diagnosis.failure import locate_failure
-from gong.harness.diagnosis.next_step import to_check
+from gong.harness.diagnosis.next_step import to_check, to_shrink_again
 from gong.harness.diagnosis.sequence import request_story
 from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.formatting.plurals import times
@@ -83,7 +83,7 @@ class ExactShrinking:
         self._mark_as_shrunk()
         for each in (*self._others, *([self._search.failure] if self._search else ())):
             write_run_report(Path(str(each.run)))
-        return self._result()
+        return self._result(budget_s)
 
     def _mark_as_shrunk(self) -> None:
         """Add the size of the original to the best run, whose report then explains the failure."""
@@ -163,7 +163,14 @@ class ExactShrinking:
             elif path.name not in kept:
                 shutil.rmtree(path)
 
-    def _result(self) -> dict[str, Any]:
+    def _next(self, path: str, budget_s: float) -> str:
+        """Needless faults would mislead the search for the cause, and slow down the check of the fix."""
+        assert self._search is not None
+        if self._search.stopped_by == "budget" and not self._search.needs_its_faults:
+            return to_shrink_again(path, "--budget", budget_s)
+        return to_check(path)
+
+    def _result(self, budget_s: float) -> dict[str, Any]:
         search, replays = self._search, self._replays
         virtual = [each.virtual_time for each in replays if each.virtual_time]
         failures = sum(Attempt.of(r).fails_like(self.failure) for r in replays)
@@ -194,7 +201,7 @@ class ExactShrinking:
             "shrunk": path,
             "fingerprint": self._fingerprint,
             "other_failures": [each.as_json() for each in self._others],
-            "next": path and to_check(path),
+            "next": path and self._next(path, budget_s),
         }
 
 

@@ -25,7 +25,7 @@ from gong.harness.run.stored.changes import (
 )
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.branching import Bisection
-from gong.harness.shrink.exact import read_parts
+from gong.harness.shrink.exact import ExactShrinking, read_parts
 from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.search import Attempt
@@ -388,3 +388,17 @@ def test_the_story_does_not_mistake_an_arrow_in_a_value_for_a_result(tmp_path):
     failure = locate_failure(tmp_path, history, {"counterexample": {"operations": [0]}})
     (row,) = story_of(tmp_path, history, failure, origin=0)
     assert row.text.endswith(": ok")
+
+
+@pytest.mark.parametrize(
+    ("faults", "command"),
+    [(GIVEN.faults, "shrink small --budget 40"), ((), "replay small --search 2m")],
+)
+def test_a_budget_that_ends_before_the_faults_are_settled_leads_to_a_larger_one(faults, command):
+    best, failure = dataclasses.replace(GIVEN, faults=faults), Attempt(outcome="failed")
+    search = ExactSearch(
+        perform=None, best=best, failure=failure, schedules_max=3, jobs=1, stopped_by="budget"
+    )
+    unused = dict.fromkeys(("run", "standing", "topology", "directory", "jobs", "show_progress"))
+    shrinking = ExactShrinking(failure=failure, _search=search, **unused)
+    assert shrinking._next("small", 10) == f"gong {command}"
