@@ -285,6 +285,8 @@ def _growth(found: dict[int, Measured], start_s: float) -> str:
     if len(found) == 1:
         return ""
     smaller, larger = list(found)[-2:]
+    if found[smaller].status != found[larger].status:  # an injected bug may leave no trace
+        return ""
     before_s, after_s = found[smaller].cpu_s - start_s, found[larger].cpu_s - start_s
     if min(before_s, after_s) < _NOISE_S:
         return ""
