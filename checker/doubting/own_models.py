@@ -25,6 +25,9 @@ from gong.history import History, Operation, Outcome
 _TRIED_MAX: Final = 50
 """The number of operations of each kind that are tried with other results and in other states."""
 
+_FIELDS_MAX: Final = 8
+"""The number of fields of a result that are changed, each by itself. A model may ignore some."""
+
 _WORK: Final = 1_000_000
 _WORK_PER_OPERATION: Final = 100
 """This is enough for one replay of the order, and for the trials."""
@@ -88,14 +91,15 @@ def _accepts_all(
     """Replay the order, and try some operations of each kind with other results and in other states."""
     by_index = {o.index: o for o in watched(operations)}
     states: dict[Hashable, State] = {}
-    tried = Counter[tuple[str, bool]]()
+    tried = Counter[tuple[str, bool, bool]]()
     for operation in map(by_index.__getitem__, watched(order)):
         action, part = model.action(operation), model.partition(operation)
         state = states.get(part, model.initial)
         states[part] = after = model.after(state, action)
         if after is ILLEGAL:
             return False
-        tried[kind := (action.f, _has_result(action))] += 1
+        # Many keys begin at once, and a model may accept any first result of each.
+        tried[kind := (action.f, _has_result(action), state is model.initial)] += 1
         if tried[kind] > _TRIED_MAX or action.output is UNKNOWN:
             continue
         trials = [(model.initial, action), (after, action)]
@@ -129,6 +133,6 @@ def _others(output: Value) -> Iterator[Value]:
         yield [*output[:-1]] if output else [0]
         yield from ([other, *output[1:]] for first in output[:1] for other in _others(first))
     elif isinstance(output, dict):
-        for name, item in islice(output.items(), 1):
+        for name, item in islice(output.items(), _FIELDS_MAX):
             yield from ({**output, name: other} for other in _others(item))
     yield None

@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 import pytest
+from msgspec import structs
 
 import gong
 from gong import ILLEGAL, UNKNOWN
@@ -290,6 +291,15 @@ def test_a_model_that_rejects_nothing_leaves_the_verdict_undecided(step):
     (doubt,) = verdict.doubts
     assert (doubt.kind, verdict.formal.kind) == ("blind model", "linearizable")
     assert doubt.text in lint(STALE, model, verdict)
+
+
+def test_a_model_that_accepts_any_first_result_of_many_keys_can_reject():
+    def step(_, state, action):
+        return action.output["hash"] if state in (None, action.output["hash"]) else ILLEGAL
+
+    history = in_turn(*[("get", None, {"status": "done", "hash": 7})] * 200)
+    keyed = [structs.replace(one, key=one.index % 100) for one in history]
+    assert gong.check(keyed, model_of(step, None)).kind == "linearizable"
 
 
 def test_the_only_read_of_a_long_history_shows_that_the_model_can_reject():

@@ -52,11 +52,13 @@ MAPS = (
     ],
     [
         "None, pairs(dict(s) | {a: dict(s).get(b, 0)})", "None, pairs(dict(s) | {a: len(s)})",
-        "None, pairs({a: b})", "None, pairs(dict(s) | {a: 1, b: 2})", "None, frozenset(s) | {(a, b)}",
+        "None, pairs({a: b})", "None, pairs(dict(s) | {a: 1, b: 2})",
+        "None, frozenset(s) | {(a, b)}",
         "dict(s).get(a, dict(s).get(0)), s", "dict(s).get(dict(s).get(a)), s", "(a, b) in s, s",
         "None, pairs(dict(s) | {a: b}) if len(s) < 2 else s", "None, pairs(dict(s) | {a == 1: b})",
         "None, pairs({a: b} | dict(s))", "None, tuple(sorted((dict(s) | {a: b}).items()))[:2]",
-        "None, pairs(dict(s) | {a: sum(v for _, v in s)})", "None, frozenset(p for p in s if p[1] != a)",
+        "None, pairs(dict(s) | {a: sum(v for _, v in s)})",
+        "None, frozenset(p for p in s if p[1] != a)",
     ],
 )  # fmt: skip
 
