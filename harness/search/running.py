@@ -409,6 +409,8 @@ class Search:
             if tested := sum(bool(retry.times_reached) for retry in self.trial.retries):
                 failures = count_of(tested, "stored failure")
                 return replace(result, answer=f"gong tried {failures} again, and no run failed.")
+        if checked and self.signal and checked.times_reached and not checked.is_verified:
+            return replace(result, answer=f"This shows no fix: {checked.why_untested()}.")
         if checked is None or self.tally.problem or not result.ok:
             return result
         if checked.is_verified:

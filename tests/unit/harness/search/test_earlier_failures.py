@@ -24,6 +24,7 @@ from gong.harness.search.next_command import CommandLine
 from gong.harness.search.planning import check_of
 from gong.harness.search.recurring import measure_recurrence
 from gong.harness.search.retries import Retry
+from gong.harness.search.running import Search
 from gong.harness.search.scenario import Scenario, _hurried, _overtime_s, scenario_of
 from gong.harness.virtual.shell import shell_of
 from gong.harness.virtual.supervisor import environment
@@ -452,6 +453,19 @@ def test_a_failure_that_may_be_rare_gets_more_runs(search, runs, capsys, recurre
     done = caller(capsys)(*CHECK, "--search=0.1", "--jobs=1")
     assert (done.code, runs.results) == (code, [])
     assert f"this check needs {passes + 1} runs" in done.err
+
+
+def test_an_interrupted_check_says_how_far_it_has_come(search, monkeypatch):
+    search([failed(recurrence=None)], *SEARCH)
+    try_seed = Search._try_seed
+
+    async def once(self, *arguments, **named):
+        await try_seed(self, *arguments, **named)
+        self.tally.problem, self.signal = "the search was interrupted", 2
+
+    monkeypatch.setattr(Search, "_try_seed", once)
+    monkeypatch.setattr(Search, "_is_time_up", lambda *_: True)
+    assert "only once in 1 run, and this check needs 19" in search([PASSED], *CHECK).out
 
 
 def test_a_failure_that_never_recurred_is_not_fixed_by_a_few_runs(search):
