@@ -218,8 +218,7 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     result, steps = directory.read_result(), directory.read_plan() or ()
     if result.faults and not steps and directory.read_plan() is None:
         raise InputError(f"{run} has no plan.json; expected a run that has stored its steps")
-    if (changes := read_changes(run)).overtime_s:  # its last steps may be after the limit
-        options["time_limit_s"] = max(options["time_limit_s"], result.seconds)
+    changes = read_changes(run)
     seen_s, covered = None, list[tuple[float, Coverage]]()
     if result.anomaly and not (result.faults or result.fault_times):
         steps = ()  # the load has ended before the first of them, as shrinking may arrange

@@ -18,10 +18,6 @@ _AROUND_S: Final = 3.0
 """A fault that is tried alone keeps the requests from this long before it until this long after."""
 _LEAD_S: Final = 2.0
 """Faults that come much later are tried at this time, which makes all further runs cheaper."""
-_ROUNDS: Final = 4
-_ROUNDS_MAX_S: Final = 40.0
-"""A further try without a kind of fault has the other faults so often, if they fit into this time."""
-_SEED_STEP: Final = 1_000_003
 
 
 @dataclass(frozen=True, slots=True)
@@ -227,31 +223,11 @@ class Parts:
         times = [each.response_time or self.began for each in removed]
         if hit := [each for each in self.faults if {_name(each), *_step_names(each)} & names]:
             changes = replace(changes, faults=tuple(_remaining(self.faults, names)))
-            if seed and changes.kept is None and any(map(removal.includes, self.kinds)):
-                changes = self._repeated(changes, seed)
             times.append(self.began + round(hit[0].start_s * NS_PER_S))
         if seed is None:
             return changes
         branch = Branch(at=min(times), seed=seed, is_only_schedule=True)
         return replace(changes, branches=(*changes.branches, branch))
-
-    def _repeated(self, changes: Changes, seed: int) -> Changes:
-        """Give the remaining faults further rounds.
-
-        A failure that needs luck seldom survives any change, so each kind of fault would seem necessary.
-        The rounds that come after the failure, or were not needed for it, are removed later.
-        """
-        if not (faults := changes.faults):
-            return changes
-        ends_s = {_name(each): end_s for each, end_s in self.ends_s.items()}
-        end_s = max(ends_s.get(_name(each), each.end_s) for each in faults)
-        period_s = end_s - faults[0].start_s + _LEAD_S
-        rounds = range(1, min(_ROUNDS, int(_ROUNDS_MAX_S / period_s) + 1))
-        more = [_later(f, n * period_s, seed * _ROUNDS + n) for n in rounds for f in faults]
-        if not more:
-            return changes
-        load_s = round(end_s + len(rounds) * period_s + _AROUND_S, 3)
-        return replace(changes, faults=(*faults, *more), load_s=load_s, overtime_s=load_s)
 
     @property
     def _needed_s(self) -> float:
@@ -266,15 +242,6 @@ class Parts:
         )
         load_s = max(self._needed_s - by_s, _LEAD_S) + _AROUND_S
         return replace(self.changes, faults=faults, load_s=round(load_s, 3))
-
-
-def _later(fault: PlannedFault, by_s: float, number: int) -> PlannedFault:
-    """Return a copy of a fault with other seeds, which also give it another name."""
-    shift = number * _SEED_STEP + round(by_s * 1000)
-    copy = replace(fault, start_s=round(fault.start_s + by_s, 3), seed=fault.seed + shift)
-    if not fault.steps:
-        return copy
-    return replace(copy, steps=tuple(replace(each, seed=each.seed + shift) for each in fault.steps))
 
 
 def _name(fault: PlannedFault) -> Hashable:

@@ -106,17 +106,6 @@ async def test_a_fault_is_removed_before_the_requests_make_it_seem_necessary(aut
     assert not best.faults
 
 
-async def test_a_kind_is_removed_although_the_failure_needs_luck(autojump_clock):
-    kill, pause = GIVEN.faults[0], msgspec.structs.replace(GIVEN.faults[1], kind="pause")
-
-    def fails(parts):
-        is_lucky = any(f.kind == "pause" and f.seed > pause.seed for f in parts.faults)
-        return is_lucky or {kill, pause} <= {*parts.faults}
-
-    best = await shrunk(fails, given=dataclasses.replace(GIVEN, faults=(kill, pause)))
-    assert [each.kind for each in best.faults] == ["pause"]
-
-
 async def test_a_fault_is_tried_again_once_the_requests_are_fixed(autojump_clock):
     def fails(parts):
         is_lucky = parts.changes.kept is not None or parts.faults == GIVEN.faults
