@@ -184,7 +184,8 @@ def test_a_long_counterexample_is_shortened_in_the_terminal_only(
         "class Tickets(gong.Model):\n"
         "    name, initial = 'tickets', 0\n"
         "    def step(self, state, action):\n"
-        "        return state + 1 if action.output in (state, gong.UNKNOWN) else gong.ILLEGAL\n"
+        "        ticket = state % 100\n"  # no result shows the whole state, so all calls matter
+        "        return state + 1 if action.output in (ticket, gong.UNKNOWN) else gong.ILLEGAL\n"
     )
     file = saved(tmp_path, *(op(0, "take", n) for n in [*range(14), 3]))
     arguments = "check", file, "--model", tmp_path / "ticket_model.py"
