@@ -62,7 +62,7 @@ def _errors_in(log: Path) -> Iterator[tuple[str, str]]:
     """Yield each error, with its place in the user's code if it ends a Python traceback."""
     lines, traceback = _lines(log), None
     for number, line in enumerate(lines):
-        if line.startswith("Traceback (most recent call last)"):
+        if "Traceback (most recent call last)" in line:  # a logger may put its prefix before it
             traceback = number
         elif line[:1].isspace() or line.startswith("panic("):
             continue  # this is a part of a stack, or of a page of usage

@@ -49,3 +49,9 @@ def test_a_traceback_is_shown_once_for_all_nodes():
     first, second = (f"dead thread: n{node}.log has it:\n    {quote}" for node in (1, 2))
     (remark,) = remarks_of({"reason": first, "failures": [first, second]})
     assert remark.text == "dead thread: n2.log has it: the same traceback"
+
+
+def test_a_traceback_after_the_prefix_of_a_logger_has_its_frame(tmp_path):
+    (tmp_path / "n1.log").write_text(f"ERROR:    {TRACEBACK}")
+    error = TRACEBACK.splitlines()[-1]
+    assert frequent_errors(tmp_path) == [f"once in n1.log: {error} ({FRAME})"]
