@@ -68,8 +68,9 @@ def test_a_peers_snapshot_does_not_make_an_upgrade_of_all_members_need_the_opera
     assert "older-release-needed" not in run(world_of(17)).effects
 
 
-def test_a_member_that_learns_late_of_its_absence_gets_time_to_return():
-    assert run(world_of(1565)).failure is None
+@pytest.mark.parametrize("seed", [1565, 9033])
+def test_a_member_that_learns_late_that_it_is_absent_or_outdated_gets_time(seed):
+    assert run(world_of(seed)).failure is None
 
 
 def with_faults(seed, *faults):

@@ -120,11 +120,6 @@ class Members:
             "it is down" if inside is None or inside.replica is None else inside.replica.obstacle()
         )
 
-    def is_absent(self, me: int) -> bool:
-        """Return whether a member knows that it has been declared absent, and is not back."""
-        inside = self.inside(me)
-        return inside is not None and inside.state.shortage.is_absent(me)
-
     def needed_by(self, me: int) -> int:
         """Return the older release that a member asks for, or has asked for when it refused, or 0."""
         problem = self.obstacle(me) if me in self.running else self._refusals.get(me, "")

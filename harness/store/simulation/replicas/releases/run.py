@@ -279,8 +279,8 @@ class _Operator:
         await self._wait(self._are_ready)
         for me in self._ids:
             for is_read in (False, True):
-                # A member can learn of its absence after it was ready, and needs a round trip then.
-                await self._wait(lambda me=me: not members.is_absent(me))  # type: ignore[misc]
+                # A ready member may still learn that it is absent or outdated, and need a round trip.
+                await self._wait(lambda me=me: not members.obstacle(me))  # type: ignore[misc]
                 problem = members.obstacle(me)
                 problem = problem or await members.call(members.running[me], me, is_read=is_read)
                 if problem:
