@@ -20,7 +20,7 @@ _FEW_REQUESTS: Final = 200
 """A workload needs only these if a richer one has all of its operations."""
 _BULK_SERVED: Final = BULK_WRITES * 9 // 10
 """A healthy server may refuse a few of the writes."""
-_STORM_SHARE: Final = 0.5
+_STORM_SHARE: Final = 0.3
 """Storms find bugs that no other item does, but they also miss some."""
 _MAIN_KINDS: Final = 10
 """The first run of a search injects two kinds of fault, and one further run has time for eight."""

@@ -102,7 +102,7 @@ def test_concurrent_runs_neither_repeat_nor_skip_a_recipe(prepared, gong):
     names = [*map(recipe, prepared)]
     assert len(names) == 16
     assert {"kills and partitions", "elections", "thin quorums", "catching up"} <= {*names}
-    assert len({*names}) >= 9  # storms get half of the time
+    assert len({*names}) >= 10
 
 
 def test_runs_differ_even_if_the_search_cannot_load_the_system(prepared, gong, monkeypatch):
@@ -134,7 +134,7 @@ def test_a_search_says_if_its_workload_has_no_keys_for_snapshots(prepared, gong,
 
 @pytest.mark.parametrize("faults", ["all,stall-locks,-pause", "stall-locks"])
 def test_a_named_fault_keeps_the_recipe_that_is_made_for_it(prepared, gong, faults):
-    done = gong(*SEARCH, "--time=30", f"--faults={faults}", "--json")
+    done = gong(*SEARCH, "--time=20", f"--faults={faults}", "--json")
     assert {"lock races", "starvation"} & {*json.loads(done.out)["search"]["ruled_out"]} == {
         "starvation"
     }
