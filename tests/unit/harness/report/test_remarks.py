@@ -83,7 +83,7 @@ async def test_no_other_finding_hides_a_crash(tmp_path, other):
     other = other | {"last_words": LastWords(lines={"n1.log": {"panic: bad page"}})}
     result = judged(tmp_path, log="panic: bad page\n", unexpected_ends=[CRASH], **other)
     assert CRASH in result["failures"]
-    assert summary_of(result).count("panic: bad page") == 1
+    assert summary_of(result).count("    panic: bad page") == 1  # the fingerprint also names it
     for place, text in (await displays(tmp_path, result)).items():
         assert "panic: bad page" in text, place
 
