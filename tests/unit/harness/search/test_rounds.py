@@ -77,11 +77,11 @@ def test_a_long_run_waits_until_the_others_have_had_their_time():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("system", [varied_systems.Cluster, varied_systems.Leaderless])
-def test_storms_get_most_of_half_a_search_and_no_item_gets_more(system):
+def test_storms_get_most_of_a_third_of_a_search_and_no_item_gets_more(system):
     _, tally = planned_search(system, 25)
     used = {each.obligation.name: each.cpu_s for each in tally.rounds.current.accounts}
     assert max(used, key=used.get) == "storm"
-    assert 1 / 3 < used["storm"] / sum(used.values()) < 0.53
+    assert 1 / 5 < used["storm"] / sum(used.values()) < 1 / 3
 
 
 @pytest.mark.parametrize(
@@ -188,12 +188,12 @@ def test_any_round_ends_and_calls_met_exactly_what_its_runs_have_done(seed):
 
 
 @pytest.mark.slow
-def test_sixteen_runs_have_each_workload_each_method_and_the_single_node():
+def test_twelve_runs_have_each_workload_each_method_and_the_single_node():
     class Versatile(Declaring):
         varied_workloads = ("register", "register", "swap-register", "watch")
         varied_maintenance = ("leads", "command")
 
-    options = [run.options for run in planned_search(Versatile, 16).runs]
+    options = [run.options for run in planned_search(Versatile, 12).runs]
     assert options[0].workload == "watch"
     assert {each.workload for each in options} == {*Versatile.varied_workloads}
     assert {each.nodes for each in options} == {1, 3}
