@@ -123,8 +123,8 @@ def _on_own_key(
     """Take the first step of an excerpt if it deletes the other keys. The verifier confirms that it may."""
     if not (found.window and found.window[0].rule is Rule.VALUES and has_source(model)):
         return part, ()
-    kept = set(found.window[0].keep or ())
-    return [one for one in part if one.index in kept], found.window[:1]
+    # More may remain than the step lists, because a search leaves out reads with an unknown outcome.
+    return _left_by(found.window[:1], part, model), found.window[:1]
 
 
 def _stays_long(part: list[Operation], found: Counterexample, model: Model) -> bool:
@@ -144,8 +144,8 @@ def cut_at_culprit(
     if next(one.return_ for one in part if one.index == found.operation) is None:
         return found
     steps = found.window or (Step(rule=Rule.UNTIL, operation=found.operation),)
-    own, _ = _on_own_key(part, found, model)
-    core = tuple(sorted(one.index for one in _left_by(steps, own, model)))
+    own, taken = _on_own_key(part, found, model)
+    core = tuple(sorted(one.index for one in _left_by(steps[len(taken) :], own, model)))
     key = Step(rule=Rule.KEY, operation=found.operation, key=found.key)
     return replace(found, core=core, steps=(key, *steps))
 

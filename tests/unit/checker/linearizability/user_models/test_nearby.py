@@ -1,10 +1,12 @@
 """A late violation of a user's model is proved by the operations near it, and its certificate verifies."""
 
+from random import Random
+
 import pytest
 from msgspec import structs
 
 from benchmarks.everyday import classes, steps
-from benchmarks.everyday.histories import CASES, history_of
+from benchmarks.everyday.histories import CASES, Case, history_of
 from gong.checker import NotLinearizable, model_of
 from gong.checker.formal import check
 from gong.checker.linearizability import confirmation
@@ -18,6 +20,7 @@ from gong.checker.verifier.certificate import CoreEvidence, certify, decode, wri
 from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.verify import flaw_of_core, verify
 from gong.history import Operation, Outcome
+from gong.methods import is_read_only
 
 pytestmark = pytest.mark.skipif(native_search() is None, reason="this needs the native search")
 
@@ -56,6 +59,30 @@ def test_the_whole_object_is_not_searched(kind, rule, shrink, tmp_path, monkeypa
     found = confirmed(history, kind, tmp_path, shrink=shrink)
     assert rule in [step.rule for step in found.steps]
     assert len(found.core) < 30
+
+
+def with_reads_that_have_no_result(history, kind, rng):
+    """Let a fifth of the reads time out or fail, as they do in a run with faults."""
+    endings = [{"outcome": Outcome.UNKNOWN, "return_": None}, {"outcome": Outcome.FAILED}]
+    return [
+        structs.replace(one, output=None, process=100 + one.index, **rng.choice(endings))
+        if one.outcome is Outcome.OK and is_read_only(kind, one.f) and rng.random() < 0.2
+        else one
+        for one in history
+    ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shrink", [True, False])
+def test_the_proof_for_one_key_accounts_for_its_reads_without_a_result(shrink, tmp_path):
+    def requests(rng, _, number):
+        return [("put", rng.randrange(5), number), ("get", rng.randrange(5))]
+
+    for seed in range(3):
+        history = history_of(Case(classes.Map, 500, 3, requests), "lost", seed)
+        history = with_reads_that_have_no_result(history, classes.Map, Random(seed))
+        found = confirmed(history, classes.Map, tmp_path, shrink=shrink)
+        assert Rule.VALUES in [step.rule for step in found.steps]
 
 
 @pytest.mark.slow
