@@ -1,5 +1,6 @@
 """Pages agree with the repository: links lead somewhere, what they show is in the files they show."""
 
+import ast
 import re
 import runpy
 from functools import cache
@@ -9,6 +10,7 @@ from typing import Final
 import pytest
 
 from gong.harness.cli import group
+from tests.support.pages import blocks
 from tests.support.paths import ROOT
 
 NOTES: Final = [
@@ -76,6 +78,13 @@ def test_the_generated_tables_are_up_to_date() -> None:
         page.name for page in PAGES if with_current_tables(page.read_text()) != page.read_text()
     ]
     assert stale == [], f"regenerate the tables with: python {script}"
+
+
+@pytest.mark.medium
+def test_every_block_of_python_parses() -> None:
+    for page in ROOT.glob("docs/**/*.md"):
+        for block in blocks(page.read_text(), "python"):
+            ast.parse(block, page.name)
 
 
 def test_commands_that_pages_name_exist() -> None:
