@@ -31,7 +31,7 @@ def test_a_server_that_saves_only_at_shutdown_survives_terminate(tmp_path, kind,
     assert log.count("Ready to accept connections") == 2
 
 
-DRAINS = "trap 'sleep 0.7; echo drained; exit' TERM; while :; do sleep 1 & wait; done"
+DRAINS = "trap 'sleep {}; echo drained; exit' TERM; while :; do sleep 1 & wait; done"
 
 
 class Client(gong.StackClient):
@@ -41,7 +41,7 @@ class Client(gong.StackClient):
 
 @pytest.mark.parametrize(("grace_s", "is_killed"), [(30, False), (0.1, True)])
 def test_a_service_gets_its_grace_period_and_a_kill_is_reported(tmp_path, grace_s, is_killed):
-    (tmp_path / "worker.sh").write_text(DRAINS)
+    (tmp_path / "worker.sh").write_text(DRAINS.format(60 if is_killed else 0.7))
     stack = gong.Stack(
         web=gong.Service("python -m http.server {port} --bind {host}"),
         worker=gong.Service("sh worker.sh", stop_grace_s=grace_s),
