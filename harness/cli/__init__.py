@@ -98,6 +98,7 @@ _FASTER_IF_NATIVE: Final = (
 """Commands that are much slower without the native parts, except on small inputs."""
 
 _PORTABLE: Final = ("check", "verify", "convert")
+_IMPORTED_PERMANENTLY: Final = (*_PORTABLE, "search")
 _UNIX_MODULES: Final = ("fcntl", "pwd", "resource", "termios")
 
 
@@ -214,7 +215,8 @@ def _import_permanently(command: str) -> None:
 
 
 def _perform(arguments: list[str] | None) -> int:
-    if arguments is None and sys.argv[1:] and sys.argv[1] in _PORTABLE:  # the process is gong's own
+    # Without arguments, the process is gong's own.
+    if arguments is None and sys.argv[1:] and sys.argv[1] in _IMPORTED_PERMANENTLY:
         _import_permanently(sys.argv[1])
     try:
         code: int | None = group.main(arguments, prog_name="gong", standalone_mode=False)

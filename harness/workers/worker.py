@@ -21,6 +21,9 @@ from pathlib import Path
 from threading import Thread  # noqa: TID251 - it must also work before and after Trio runs
 from typing import NoReturn
 
+if __name__ == "__main__":
+    gc.disable()  # its passes would take a fifth of the time of the imports; each fork enables it
+
 import msgspec
 
 from gong.checker.budget import sharing_memory
@@ -42,7 +45,6 @@ def _serve(cache: list[int]) -> None:
     requests = os.fdopen(os.dup(0), "rb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # a user's code must not read the requests
     modules: list[str] = []
-    gc.disable()
     for line in requests:
         job, jobs = pickle.loads(b64decode(line))  # noqa: S301 - only the parent has the socket
         for name in modules:
