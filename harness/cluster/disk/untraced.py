@@ -40,8 +40,10 @@ def pread(descriptor: int, size: int, offset: int) -> bytes:
     """Read at most `size` bytes."""
     if not _IS_TRACED:
         return os.pread(descriptor, size, offset)
-    buffer = ctypes.create_string_buffer(size)
-    return ctypes.string_at(buffer, _call("pread", descriptor, buffer, size, offset))
+    # ctypes builds a class for each size of buffer, which takes longer than the call.
+    buffer = bytearray(size + 1)
+    start = ctypes.byref(ctypes.c_char.from_buffer(buffer))
+    return bytes(buffer[: _call("pread", descriptor, start, size, offset)])
 
 
 def pwrite(descriptor: int, data: bytes | bytearray, offset: int) -> int:
