@@ -224,6 +224,7 @@ struct Thread {
   Spin spin;
   Random timing;                    // decides its costs and latencies, and with them the order of the threads
   mutable Descriptor wait_channel;  // /proc/ID/wchan, once it was needed
+  Descriptor current_call;          // /proc/ID/syscall, likewise
 
   Registers registers() const;
   void set_registers(const Registers& registers) const;

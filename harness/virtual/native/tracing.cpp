@@ -136,7 +136,8 @@ class Turn {
   bool await_response() {
     leave_in_kernel(world_, thread_);
     if (thread_.process->is_disk) return false;
-    const bool is_msync = std::atol(thread_.proc("syscall").c_str()) == SYS_msync;
+    if (!thread_.current_call) thread_.current_call = thread_.open_proc("syscall");
+    const bool is_msync = std::atol(read_all(thread_.current_call).c_str()) == SYS_msync;
     const ClockPage clock = *world_.clock;
     serve_disks(world_);
     *world_.clock = clock;

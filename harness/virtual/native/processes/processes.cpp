@@ -189,6 +189,7 @@ void prepare_program(World& world, Thread& thread) {
   thread.run_to_call_boundary();
   if (!thread.registers().is_64_bit()) throw Refusal{thread.describe() + " is not a 64-bit program"};
   thread.wait_channel = Descriptor();
+  thread.current_call = Descriptor();
   thread.process->vdso_code = 0;
   if (thread.process->fault_action.handler != SIG_IGN) thread.process->fault_action = {};
   if (thread.pretended) renew_credentials(*thread.pretended);

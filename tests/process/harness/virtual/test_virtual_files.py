@@ -133,6 +133,25 @@ def test_the_eviction_of_pages_of_gongs_disk_does_not_change_a_run(supervised, t
     assert supervised(*command, "1") == supervised(*command, "0")
 
 
+def test_each_msync_on_gongs_disk_takes_the_time_of_a_sync(supervised, tmp_path):
+    if problem := mount.why_not(tmp_path):
+        is_missing(problem)
+    command = (sys.executable, "-c", WITH_DISK, INSIDE, INSIDE, *PROGRAMS, "synced_mapping")
+    assert min(map(int, supervised(*command)[0].split())) >= 200_000
+
+
+def test_the_disks_untraced_read_returns_what_the_ordinary_one_does(supervised):
+    script = """
+import os, itertools
+from gong.harness.cluster.disk import untraced
+file = os.open("file", os.O_RDWR | os.O_CREAT)
+os.write(file, os.urandom(5000))
+for place in itertools.product((0, 1, 4096, 5000, 6000), repeat=2):
+    assert untraced.pread(file, *place) == os.pread(file, *place), place
+"""
+    supervised(sys.executable, "-c", script)
+
+
 def test_gongs_disk_does_not_show_the_free_space_of_the_machine(supervised, tmp_path):
     if problem := mount.why_not(tmp_path):
         is_missing(problem)

@@ -318,5 +318,18 @@ def evicted_pages(access, should_evict):
     assert bool(evictions) == bool(int(should_evict))
 
 
+def synced_mapping():
+    """Print the time that each `msync` takes. Other calls wait for gong's disk in between."""
+    with Path("table").open("w+b", buffering=0) as file:
+        file.write(b"\0")
+        pages = mmap.mmap(file.fileno(), 1)
+        for number in range(1, 10):
+            file.write(b"\0")
+            pages[0] = number
+            began = time.monotonic_ns()
+            pages.flush()
+            print(time.monotonic_ns() - began)
+
+
 if __name__ == "__main__":
     globals()[sys.argv[1]](*sys.argv[2:])
