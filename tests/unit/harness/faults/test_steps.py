@@ -92,7 +92,7 @@ async def test_both_shrinkers_can_remove_one_election(autojump_clock, tmp_path):
     plan, count = await isolations(tmp_path, [fault("partition-new-leaders", 1, 0.1)])
     fewer = (replace(plan[0], steps=plan[0].steps[:1] + plan[0].steps[2:]),)
     parts = Parts(changes=Changes(), faults=plan, requests=(), load_s=9)
-    assert Changes(faults=fewer) in [parts.without(removal) for removal in parts.removals()]
+    assert fewer in [parts.without(removal).faults for removal in parts.removals()]
     assert fewer in [
         each.faults for each in smaller(Candidate(faults=plan, clients=1, time_limit_s=9))
     ]
