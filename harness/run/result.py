@@ -475,7 +475,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     layout: Layout = Layout()
     """How the terminal shortens the result. Its form may change."""
     violated: str | None = None
-    """The guarantee or isolation level that was violated, if several were checked."""
+    """The guarantee or isolation level that was violated. Without this field, see `consistency`."""
     replay: str | None = None
     """The command that repeats the run. For a run in virtual time, JSON has it as "replay_command",
     because "replay" there may be the result of a comparison."""
