@@ -5,7 +5,8 @@ An explanation cuts out the middle of a long value, which is often where a torn 
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
-from os.path import commonprefix
+from itertools import takewhile
+from operator import eq
 from typing import Final
 
 from gong.checker.input.beginning import place_of
@@ -57,13 +58,17 @@ def _excerpt(text: str, begin: int, end: int) -> str:
     return f"{ELLIPSIS if begin > 0 else ''}{shown}{ELLIPSIS if end < len(text) else ''}"
 
 
+def _common_length(text: str, other: str) -> int:
+    return sum(takewhile(bool, map(eq, text, other)))
+
+
 def _beside_nearest(text: str, writes: Mapping[str, Operation]) -> str:
     """Compare with the written value that has the longest common beginning, unless that is short."""
     neighbours = (
         max((each for each in writes if each < text), default=""),
         min((each for each in writes if each > text), default=""),
     )
-    at, nearest = max((len(commonprefix([text, each])), each) for each in neighbours)  # noqa: RUF071 - no paths
+    at, nearest = max((_common_length(text, each), each) for each in neighbours)
     if at < _BEFORE:
         return ""
     ours, theirs = (_excerpt(each, at - _BEFORE, at + _AFTER) for each in (text, nearest))
