@@ -35,9 +35,8 @@ def read_result(run: Path, *, expected: str = EXPECTED) -> Json:
 
 def upgraded_result(stored: Mapping[str, Any]) -> Json:
     """Return today's form of a result. One that has this form already stays as it is."""
-    if isinstance(
-        check := stored.get("check"), Mapping
-    ):  # the verdict may be in a field of its own
+    # The verdict may be in a field of its own.
+    if isinstance(check := stored.get("check"), Mapping):
         stored = {**check, **stored}
     result = {**stored, "outcome": stored.get("outcome") or _outcome(stored)}
     if "findings" not in result and result["outcome"] == "failed":

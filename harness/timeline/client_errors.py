@@ -71,7 +71,7 @@ class ErrorGroup:
     """The first of the messages."""
     pattern: str
     label: str = ""
-    """The message with `{n0,n1}` or `*` wherever the messages differ. Earlier versions lack it."""
+    """The message with `{n0,n1}` or `*` wherever the messages differ."""
     count: int = 0
     fail: int = 0
     info: int = 0
