@@ -11,6 +11,8 @@ from importlib.machinery import PathFinder
 from importlib.util import find_spec
 from pathlib import Path
 
+from gong.user_directories import state_directory
+
 
 def names_user_code(model: str) -> bool:
     """Return whether finding a model of this name would import code from outside gong."""
@@ -70,7 +72,4 @@ def _mark(files: list[Path]) -> Path:
     for path in files:
         with path.open("rb") as file:
             digest.update(os.fsencode(path) + b"\0" + hashlib.file_digest(file, "sha256").digest())
-    state = Path(os.environ.get("XDG_STATE_HOME", ""))
-    if not state.is_absolute():
-        state = Path.home() / ".local" / "state"
-    return state / "gong" / "models" / digest.hexdigest()
+    return state_directory("models") / digest.hexdigest()

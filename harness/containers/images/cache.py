@@ -33,8 +33,8 @@ from gong.harness.containers.images.names import is_id
 from gong.harness.containers.images.streams import require_within_limit
 from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
-from gong.harness.files.user_cache import cache_directory
 from gong.harness.virtual.supervised import is_sandboxed
+from gong.user_directories import cache_directory
 
 BYTES_MAX: Final = 30 * 10**9
 _ENTRY: Final = "entry.json"

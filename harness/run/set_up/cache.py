@@ -22,7 +22,7 @@ from typing import BinaryIO, Final
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from gong.harness.files.user_cache import cache_directory
+from gong.user_directories import cache_directory
 
 if sys.version_info >= (3, 14):
     from compression import zstd

@@ -14,7 +14,6 @@ import msgspec
 
 from gong.harness.files.stored_json import read_json
 from gong.harness.files.upgrade import EXPECTED
-from gong.harness.files.user_cache import variables_to_share
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.stored.directory import RunDirectory, stored_options
@@ -27,6 +26,7 @@ from gong.harness.virtual.fingerprint import (
 )
 from gong.harness.virtual.shell import Restored, Shell, restored, shell_of
 from gong.harness.virtual.snapshot import Program, preloaded
+from gong.user_directories import variables_to_share
 
 FINGERPRINT: Final = Path(child.FOLDER, "fingerprint.json")
 SHELL: Final = Path(child.FOLDER, "shell.json")
