@@ -167,7 +167,7 @@ class _Search:
                 continue
             if self._first_success(part).get((kind, name), inf) > streak[0]:
                 continue
-            if part == "node" and self._has_secondaries(kind, streak[0]):
+            if part == "node" and self._may_have_secondaries(kind, streak[0]):
                 continue
             yield Suspect(
                 kind=kind,
@@ -263,13 +263,14 @@ class _Search:
             self._first_served[part] = dict(zip(sets, places, strict=True))
         return self._first_served[part]
 
-    def _has_secondaries(self, kind: str, stopped_at: int) -> bool:
-        """Return whether a node refused such requests from the start, as a former primary now may."""
+    def _may_have_secondaries(self, kind: str, stopped_at: int) -> bool:
+        """A former primary may refuse requests. There is none if all that were asked early served."""
         first_fault = min((fault.start for fault in self._faults), default=inf)
         end = min(stopped_at, bisect_left(self._calls, first_fault))
         refusing = self._by_set(self._unserved[_within(self._unserved, 0, end)], "node")
-        first_success = self._first_success("node")
-        return any(key[0] == kind and first_success.get(key, inf) >= end for key in refusing)
+        served_at = self._first_success("node")
+        serving = {key for key, place in served_at.items() if key[0] == kind and place < end}
+        return len(serving) < 2 or any(key[0] == kind and key not in serving for key in refusing)
 
 
 def _within(places: Sequence[int], start: int, stop: int) -> slice:

@@ -101,7 +101,7 @@ class ReplicaRecovery(Recovery):
         suspects = [
             each for each in self._retries.suspects([*by_node]) if each[0].kind in recovered
         ]
-        return await self._retries.retry(suspects, send, self._patience_s)
+        return await self._retries.retry(suspects, [*by_node], send, self._patience_s)
 
     def _is_predicted(self, write: Write) -> bool:
         if self._is_built_in or (predictions := self._predictions()) is None:

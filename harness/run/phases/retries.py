@@ -92,18 +92,31 @@ class Retries:
                     yield self._nodes[node], node
 
     async def retry(
-        self, suspects: Sequence[tuple[Write, str]], send: Send, patience_s: float
+        self,
+        suspects: Sequence[tuple[Write, str]],
+        nodes: Sequence[str],
+        send: Send,
+        patience_s: float,
     ) -> list[Unserved]:
         """Repeat one write after another until it is served, and return those that keep failing."""
         began, found = trio.current_time(), list[Unserved]()
         for write, node in sorted(suspects, key=lambda each: not self._must_succeed(*each)):
             if trio.current_time() - began > patience_s * OVERTIME:
                 break  # the check of the history names those that are left
+            if node and not await self._has_no_primary(write, nodes, send):
+                continue
             if unserved := await self._insist(write, node, send, began, patience_s):
                 found.append(unserved)
                 if not self._finds_all:
                     break
         return found
+
+    async def _has_no_primary(self, write: Write, nodes: Sequence[str], send: Send) -> bool:
+        """Return whether several nodes serve writes. A drill may have begun with only one of them."""
+        if len(self._served_before_faults) > 1:
+            return True
+        answers = [(await send(write.request, node)).answer for node in nodes]
+        return answers.count("served") > 1
 
     def _must_succeed(self, write: Write, node: str) -> bool:
         """A node may have become a secondary, and a key that has never worked may be invalid."""

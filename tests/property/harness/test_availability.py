@@ -88,6 +88,14 @@ def a_former_primary_may_refuse_writes(seed, directory):
     assert cluster.findings() == [], truth
 
 
+def a_primary_may_have_had_all_early_requests(seed, directory):
+    choices = {"has_primary": (True,), "names_nodes": (True,), "begins_at_one_node": (True,)}
+    truth = drawn(seed, part=("nothing",), period=("fault",), **choices)
+    cluster = Cluster(truth, directory)
+    assert cluster.stats(unavailable_s=3) == "passed", truth
+    assert cluster.findings() == [], truth
+
+
 def a_part_that_stops_permanently_fails_a_run(seed, directory):
     choices = {"conflicts": (0, 0.2), "symptom": (*SYMPTOMS, "conflict")}
     truth = drawn(seed, part=("writes", "shard", "key"), period=("forever",), **choices)
@@ -107,6 +115,13 @@ def a_node_that_stays_read_only_leaves_a_run_undecided(seed, directory):
     assert cluster.stats(unavailable_s=100) == "undecided", truth
     (finding,) = cluster.findings()
     assert (finding.level, "put at n1 still failed" in finding.text) == (Level.SUSPECT, True), truth
+
+
+def a_read_only_node_is_compared_with_the_others_after_healing(seed, directory):
+    choices = {"names_nodes": (True,), "begins_at_one_node": (True,)}
+    truth = drawn(seed, part=("node's writes",), period=("forever",), **choices)
+    findings = Cluster(truth, directory).findings()
+    assert ["put at n1 still failed" in each.text for each in findings] == [True], truth
 
 
 def a_part_that_only_a_later_fault_repairs_leaves_a_run_undecided(seed, directory):
@@ -200,8 +215,16 @@ RULES = {
         (suspects._Search, "suspects", "> _CHANCE_MAX", "> inf"),
     ],
     a_former_primary_may_refuse_writes: [
-        (suspects._Search, "_has_secondaries", "return any", "return False and any"),
+        (suspects._Search, "_may_have_secondaries", "return len", "return False # len"),
         (Retries, "suspects", "all(self._served_before_faults.values())", "True"),
+    ],
+    a_primary_may_have_had_all_early_requests: [
+        (suspects._Search, "_may_have_secondaries", "len(serving) < 2", "False"),
+        (Retries, "_has_no_primary", "len(self._served_before_faults) > 1", "True"),
+        (Retries, "_has_no_primary", '"served") > 1', '"served") > 0'),
+    ],
+    a_read_only_node_is_compared_with_the_others_after_healing: [
+        (Retries, "_has_no_primary", '"served") > 1', '"served") > 3'),
     ],
     a_part_that_stops_permanently_fails_a_run: [
         (limits, "_findings", "in history.suspects", "in ()"),

@@ -80,6 +80,8 @@ class Truth:
     """The share of the writes that fail by chance."""
     has_primary: bool = False
     """Whether only one node serves writes. The first fault moves that role."""
+    begins_at_one_node: bool = False
+    """Whether all requests before the first fault go to the first node, as those of a drill may."""
     shop: Literal["", "well stocked", "sells out", "one key sells out"] = ""
 
     @property
@@ -205,6 +207,8 @@ class Cluster:
                 return
             process, request = free.pop(0), self._request()
             node = NODES[process % truth.clients % len(NODES)]
+            if truth.begins_at_one_node and self._now < FAULT:
+                node = NODES[0]
             named = node if truth.names_nodes else None
             invocation = recorder.invoke(
                 process, request.f, request.value, key=request.key, node=named
