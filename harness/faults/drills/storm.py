@@ -306,11 +306,14 @@ class Storm(Drill):
 
         with trio.move_on_after(within_s):
             async with trio.open_nursery() as probing:
-                for turn in count(random.randrange(len(self._cluster.nodes))):
+                first = random.randrange(len(self._cluster.nodes))
+                to_leaders, to_any = count(first), count(first)
+                for turn in count(first):
                     # Every third write goes to any node, because a claim to lead may be stale.
-                    nodes = self._viable_leaders() if turn % 3 else []
-                    nodes = nodes or self._viable() or [*self._cluster.nodes]
-                    probing.start_soon(probe, nodes[turn % len(nodes)])
+                    leaders = self._viable_leaders() if turn % 3 else []
+                    nodes = leaders or self._viable() or [*self._cluster.nodes]
+                    place = next(to_leaders if leaders else to_any)
+                    probing.start_soon(probe, nodes[place % len(nodes)])
                     await trio.sleep(max(self._failover_s, trio.current_time() - began) / 4)
         if servers:
             self._note_leader(random.choice(self._viable_leaders() or servers))

@@ -37,13 +37,14 @@ class Replicas(Cluster):
         self._directory, self.nodes, self.network = directory, range(1, size + 1), Breakable()
         self.leader, self.paused, self.is_stuck = 1, set(), False
         self.up_to_date, self.served, self.needs_all = self.nodes, [], False
+        self.claimant = None
         self.pause, self.resume = self.paused.add, self.paused.discard
 
     def log_of(self, node):
         return self._directory / f"n{node}.log"
 
     def leads(self, node):
-        return node == self.leader
+        return node == (self.claimant or self.leader)
 
     async def leaders(self):
         await trio.lowlevel.checkpoint()
@@ -162,6 +163,14 @@ async def test_a_cluster_that_is_stuck_is_held_once_and_gets_no_fault(autojump_c
     assert run.stats.faults == {}
     [(nodes, grace_s, length_s)] = holds_of(run)
     assert (nodes, length_s) == (["n1", "n2", "n3"], pytest.approx(grace_s + 17, abs=0.01))
+
+
+@pytest.mark.parametrize(("size", "leader"), [(3, 2), (3, 3), (6, 2), (6, 6)])
+async def test_a_stale_claim_does_not_keep_writes_from_the_leader(
+    autojump_clock, storm, size, leader
+):
+    run = await storm(size=size, plan=trial_of(), leader=leader, claimant=1)
+    assert holds_of(run) == []
 
 
 FOLLOWER = {"aim": "follower"}
