@@ -15,6 +15,7 @@ clean-up. An adapter without `command` tests servers that are already running.
 
 import os
 import socket
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
@@ -162,8 +163,9 @@ class Node:
 
         That server may have ended since. The order of matches between two calls is only an estimate.
         """
-        times = [(each.output.matched_at(pattern), each) for each in self.all]
-        logged = [(time, each) for time, each in times if time is not None]
+        now = time.monotonic_ns()
+        matches = [(each.output.matched_at(pattern, now), each) for each in self.all]
+        logged = [(at, each) for at, each in matches if at is not None]
         return max(logged, key=lambda pair: pair[0])[1] if logged else self
 
     def port(self, name: str = MAIN) -> int:

@@ -15,8 +15,9 @@ class NodeLog:
         self._start = 0
         self._searches: dict[str, tuple[int, re.Match[str] | None]] = {}
         """For each pattern, the offset up to which it was searched for, and its last match."""
-        self._matched_at: dict[str, int] = {}
-        """For each pattern, the time of the file's last change when a new match was found."""
+        self._changed_at: dict[str, int] = {}
+        """For each pattern with a match that `matched_at` has not seen, the file's last change."""
+        self._matched_at: dict[str, tuple[int, int]] = {}
 
     def forget(self) -> None:
         """Ignore the lines so far, because their server has ended."""
@@ -38,11 +39,16 @@ class NodeLog:
                 offset += len(line)
                 for match in expression.finditer(plain_text(line)):
                     found = match
-                    self._matched_at[pattern] = os.fstat(file.fileno()).st_mtime_ns
+                    self._changed_at[pattern] = os.fstat(file.fileno()).st_mtime_ns
         searches[pattern] = offset, found
         return found
 
-    def matched_at(self, pattern: str) -> int | None:
-        """Return a time between the last match and the search that found it, even after `forget`."""
+    def matched_at(self, pattern: str, now: int) -> tuple[int, int] | None:
+        """Return the `now` of the first call that saw the last match, even after `forget`.
+
+        The time of the file comes second, and only breaks ties, because a node's clock may be wrong.
+        """
         self.last_match(pattern)
+        if (changed_at := self._changed_at.pop(pattern, None)) is not None:
+            self._matched_at[pattern] = now, changed_at
         return self._matched_at.get(pattern)
