@@ -74,8 +74,8 @@ def check_progress(run: EndedRun) -> list[Finding]:
         stall, end = _describe(run, *found), found[1].end
         if promised_s is None:
             advice = (
-                "Look in their logs for what they waited for. If the system only needs longer, "
-                "pass its limit as --progress-within"
+                "Look in their logs for what they waited for. Pass the system's limit as "
+                "--progress-within, which allows a shorter stall and fails a longer one"
             )
             text, time = f"{stall}\n    {advice}", int(end) - 1
             return [Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=_KIND, time=time)]
