@@ -1,4 +1,4 @@
-# Two commands need nothing but make and Python >= 3.11 with its module venv: `make demo` and `make test`.
+# Two commands need nothing but make and Python >= 3.15 with its module venv: `make demo` and `make test`.
 
 PYTHON ?= python3
 VENV := .venv
@@ -17,8 +17,8 @@ PACKAGE := $(VENV)/.group-package
 DOCS := $(VENV)/.group-docs
 
 PACKAGES := On Debian or Ubuntu, run: sudo apt install g++ python3-dev python3-venv fuse3
-CHECK_VERSION := 'import sys; sys.exit(sys.version_info < (3, 11) and \
-  "gong needs Python 3.11 or newer, but %s is %s. Run `make clean`, and pass a newer one, as in `make demo PYTHON=python3.12`." \
+CHECK_VERSION := 'import sys; sys.exit(sys.version_info < (3, 15) and \
+  "gong needs Python 3.15 or newer, but %s is %s. Run `make clean`, and pass a newer one, as in `make demo PYTHON=python3.15`." \
   % (sys.executable, sys.version.split()[0]))'
 
 # A shell command that succeeds if native parts are installed. make's own functions would miss a build in the same call.
@@ -130,7 +130,7 @@ docs: $(DOCS)
 # The wheel is built from the sdist, which shows that the sdist is complete. auditwheel rejects a wheel without C++ modules.
 dist: $(PACKAGE)
 	@rm -rf dist build/dist && mkdir -p dist build
-	@$(BIN)/python -m build --outdir build/dist -Cwheel.py-api=cp312 >build/dist.log 2>&1 && \
+	@$(BIN)/python -m build --outdir build/dist -Cwheel.py-api=cp315 >build/dist.log 2>&1 && \
 	  PATH="$(abspath $(BIN)):$$PATH" auditwheel repair --wheel-dir dist build/dist/*.whl >>build/dist.log 2>&1 || \
 	  { tail -n 50 build/dist.log; exit 1; }
 	@mv build/dist/*.tar.gz dist && ls dist/*
@@ -187,9 +187,7 @@ $(PURE): pyproject.toml | venv
 	@$(PIP) install --quiet --no-compile --editable . --config-settings wheel.cmake=false
 	@pwd >$@
 
-# Dependency groups need pip >= 25.1, which Python 3.11 to 3.13 do not bundle.
 $(VENV)/.group-%: pyproject.toml | venv
 	@echo "Installing the $* tools"
-	@$(PIP) install --quiet --upgrade "pip>=25.1"
 	@$(PIP) install --quiet --group=$*
 	@touch $@

@@ -1,7 +1,7 @@
 # Type stubs for the compiled module, with one section for each folder of checker/native.
 
 # native/search/bindings.cpp, called by checker/linearizability/search/lowering.py
-from typing import Any, TypeAlias
+from typing import Any
 
 from gong.checker.limits import Watch
 from gong.checker.linearizability.columnar.operations import NativeHistory
@@ -183,7 +183,7 @@ def sweep(view: NativeHistory, narrow_above: int, watch: Watch, /) -> Swept | No
 
 # native/transactions/bindings.cpp, called by checker/transactions/native.py
 # Lists of edges with the fields of `Edge`, in which keys are JSON.
-_EdgeLists: TypeAlias = list[list[tuple[int, int, int, bytes, int, int]]]
+type _EdgeLists = list[list[tuple[int, int, int, bytes, int, int]]]
 
 class TransactionAnalysis:
     def __init__(

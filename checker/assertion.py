@@ -1,7 +1,7 @@
 """`assert_linearizable`: check a history in a test, and fail with an explanation."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
+lazy from concurrent.futures import Executor
 
 from gong.checker.budget import Budget
 from gong.checker.check import check
@@ -12,9 +12,6 @@ from gong.checker.stages.case import HasOperations
 from gong.checker.values import Value
 from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
 from gong.history import Operation, Recording
-
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
 
 
 class ConsistencyError(AssertionError):
@@ -54,7 +51,7 @@ def assert_linearizable(
     consistency: str | None = None,
     shrink: bool = True,
     partitioned: bool = True,
-    executor: "Executor | None" = None,
+    executor: Executor | None = None,
     proposed: Sequence[Operation | int] | None = None,
     trust_stamps: bool | None = None,
     effect_within_s: float | None = None,

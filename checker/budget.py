@@ -101,7 +101,7 @@ def with_memory_limit(budget: Budget | None) -> Budget:
 
 
 class _Remainder(Budget, frozen=True, kw_only=True):
-    meter: "Meter"
+    meter: Meter
 
 
 class _Tally:
@@ -157,14 +157,14 @@ class Meter:
             self._deadline is not None and time.monotonic() >= self._deadline
         )
 
-    def allowing(self, work: float, *, is_excerpt: bool = True, most_s: float = inf) -> "Meter":
+    def allowing(self, work: float, *, is_excerpt: bool = True, most_s: float = inf) -> Meter:
         """Return a meter for one stage, which ends after this much work or time, or with the current share."""
         cap = min(self._cap or inf, time.monotonic() + min(most_s, _CAP_S + 2 * work / WORK_PER_S))
         narrow = self._narrowed(min(self._share_work_end, self.spent + work), cap)
         narrow.is_excerpt |= is_excerpt
         return narrow
 
-    def part(self, parts: int) -> "Meter":
+    def part(self, parts: int) -> Meter:
         """Return a meter for one of so many equal parts of what is left."""
         whole = self.rest()
         whole.share(parts)
@@ -176,7 +176,7 @@ class Meter:
         share = self._narrowed(self._share_work_end, self._cap)
         return _Remainder(memory_limit_mb=memory_mb, meter=share)
 
-    def _narrowed(self, work_end: float, cap: float | None) -> "Meter":
+    def _narrowed(self, work_end: float, cap: float | None) -> Meter:
         """Return a meter whose whole time is the current share."""
         narrow = copy.copy(self)
         vars(narrow).update(_end=self._share_end, _work_end=work_end, _cap=cap)
@@ -192,7 +192,7 @@ class Meter:
         """Return the seconds left in the current share, or None if there is no time limit."""
         return None if self._deadline is None else max(0.0, self._deadline - time.monotonic())
 
-    def rest(self) -> "Meter":
+    def rest(self) -> Meter:
         """Return a meter for all the remaining time. Its messages quote the original limits."""
         whole = copy.copy(self)
         whole.share(1)

@@ -1,7 +1,7 @@
 """The public function `check`: the formal verdict, the doubts about it, and the known failures."""
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
+lazy from concurrent.futures import Executor
 
 from gong.checker.budget import Budget
 from gong.checker.formal import INITIAL, Initial, case_of, verdict_on
@@ -11,9 +11,6 @@ from gong.checker.stages.case import HasOperations
 from gong.checker.values import Value
 from gong.checker.verdict import Verdict
 from gong.history import Operation
-
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
 
 
 def check(
@@ -26,7 +23,7 @@ def check(
     consistency: str | None = None,
     shrink: bool = True,
     partitioned: bool = True,
-    executor: "Executor | None" = None,
+    executor: Executor | None = None,
     proposed: Sequence[Operation | int] | None = None,
     trust_stamps: bool | None = None,
     effect_within_s: float | None = None,

@@ -5,7 +5,8 @@ Checks that serve another check, and tests that compare engines, need only this 
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
+lazy from concurrent.futures import Executor
 
 from gong.checker import pipeline
 from gong.checker.assumptions import Assumptions
@@ -24,9 +25,6 @@ from gong.checker.support.native_part import native_part, no_native_engine
 from gong.checker.values import Value
 from gong.checker.verdict import Verdict
 from gong.history import Operation
-
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
 
 ENGINES: Final = ("auto", NATIVE, REFERENCE)
 CONSISTENCIES: Final = Model.guarantees
@@ -58,7 +56,7 @@ def case_of(
     consistency: str | None = None,
     shrink: bool = True,
     partitioned: bool = True,
-    executor: "Executor | None" = None,
+    executor: Executor | None = None,
     proposed: Sequence[Operation | int] | None = None,
     trust_stamps: bool | None = None,
     effect_within_s: float | None = None,
@@ -112,7 +110,7 @@ def reject_unusable(facts: Assumptions, model: Model, consistency: str) -> None:
         )
 
 
-def _processes(executor: "Executor | None") -> int:
+def _processes(executor: Executor | None) -> int:
     """Return how many processes the executor has on this machine. Each has a limit of its own."""
     if executor is None:
         return 1

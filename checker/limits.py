@@ -24,11 +24,9 @@ from itertools import chain, islice
 from operator import length_hint
 from time import monotonic
 from types import TracebackType
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from gong.checker.budget import Budget, Meter
-
-T = TypeVar("T")
 
 _EVERY: Final = 4096
 """The maximum number of items between two polls: about 10 ms if each item is an operation."""
@@ -167,7 +165,7 @@ def is_over() -> bool:
     return meter is not None and meter.exhausted() is not None
 
 
-def watched(items: Iterable[T]) -> Iterable[T]:
+def watched[T](items: Iterable[T]) -> Iterable[T]:
     """Iterate over the items, and raise `LimitReached` once a limit is reached."""
     meter = _in_force.get()
     if meter is None:
@@ -176,7 +174,7 @@ def watched(items: Iterable[T]) -> Iterable[T]:
     return chain.from_iterable(_strides(items)) if meter.has_limits else items
 
 
-def _strides(items: Iterable[T]) -> Iterator[Iterable[T]]:
+def _strides[T](items: Iterable[T]) -> Iterator[Iterable[T]]:
     """Yield lazy slices, so that no Python code runs between polls and no item is fetched early."""
     rest, stride = iter(items), 1
     looked = monotonic()

@@ -420,7 +420,7 @@ def _initial_value_hint(
     try:
         typed = json.decode(show(value))  # it may differ, as JSON's keys are strings
         verdict = check(operations, model, initial=typed, budget=budget, shrink=False)
-    except (CheckerError, ValueError):  # `--initial` cannot take this value
+    except CheckerError, ValueError:  # `--initial` cannot take this value
         return ""
     if not isinstance(verdict, Linearizable):
         return ""

@@ -21,13 +21,11 @@ A custom model takes only a few lines:
             return action.f == "read"
 """
 
-from __future__ import annotations
-
 import copy
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any, ClassVar, Final, TypeVar, final
+from typing import Any, ClassVar, Final, final
 
 from msgspec import Struct
 
@@ -320,7 +318,7 @@ class Model(ABC):
         check_time()
         try:
             after = self.step(state, action)
-        except (LimitReached, ModelError):
+        except LimitReached, ModelError:
             raise
         except Exception as why:
             raise StepError(
@@ -412,10 +410,7 @@ def defines(model: Model, method: str) -> bool:
     return getattr(type(as_written(model)), method) is not getattr(Model, method)
 
 
-_M = TypeVar("_M", bound=Model)
-
-
-def copy_with(model: _M, **attributes: object) -> _M:
+def copy_with[M: Model](model: M, **attributes: object) -> M:
     """Return a copy with other attributes. This is for classes of gong, whose methods expect that."""
     other = copy.copy(model)
     for name, value in attributes.items():

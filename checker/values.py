@@ -175,9 +175,9 @@ def whole_text(value: Value) -> str:
 
     try:
         return json.dumps(value, ensure_ascii=False)
-    except (TypeError, ValueError):  # for example bytes, or a list that contains itself
+    except TypeError, ValueError:  # for example bytes, or a list that contains itself
         pass
     try:
         return canonical_text(value)
-    except (RecursionError, ValueError):  # ValueError: a number with thousands of digits
+    except RecursionError, ValueError:  # ValueError: a number with thousands of digits
         return "a very long number" if isinstance(value, int) else reprlib.repr(value)

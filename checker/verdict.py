@@ -325,7 +325,7 @@ class Undecided(_Verdict):
     """
     doubts: tuple[Doubt, ...] = field(default=(), compare=False, repr=False)
     """The doubts about the `formal` verdict that no declaration has accepted."""
-    formal: "Verdict | None" = field(default=None, compare=False, repr=False)
+    formal: Verdict | None = field(default=None, compare=False, repr=False)
     """If there are doubts, the verdict that the history has without them."""
 
     @property

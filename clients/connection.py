@@ -131,7 +131,7 @@ class ReplicaConnection:
                         self._on_message(CLIENT_CODEC.decode(payload))
                     if decoder.incomplete_bytes > CHUNK_BYTES:
                         self._on_progress()
-            except (trio.BrokenResourceError, trio.ClosedResourceError):
+            except trio.BrokenResourceError, trio.ClosedResourceError:
                 reason = "the connection broke"
             except _Dismissed as error:
                 reason = f"the replica closed the connection: {error}"

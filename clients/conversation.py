@@ -5,7 +5,6 @@ This works with both the master and replicas. If the other side refuses, the err
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import TypeVar
 
 import trio
 
@@ -17,8 +16,6 @@ from gong.node.types import Address
 from gong.node.wire.framing import FrameDecoder, frame
 from gong.node.wire.messages import CLIENT_CODEC, FRAME_BYTES_MAX, Affiliation, ClientHello, Goodbye
 from gong.node.wire.preface import Speaker, preface
-
-AnswerT = TypeVar("AnswerT")
 
 
 class Refused(CannotConnect):
@@ -36,7 +33,7 @@ class Conversation:
         self.affiliation: Affiliation | None = None
         """The cluster id that a replica has reported to a client that is not an operator."""
 
-    async def ask(self, question: object, answer: type[AnswerT]) -> AnswerT:
+    async def ask[AnswerT](self, question: object, answer: type[AnswerT]) -> AnswerT:
         """Send a request and return the next message, which must be of type `answer`.
 
         Raises Refused if the other side refuses, and CannotConnect if no valid response arrives.

@@ -1,7 +1,7 @@
 """The awaitable result of an operation that a session has issued."""
 
 from collections.abc import Awaitable, Callable, Generator
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import trio
 
@@ -9,8 +9,6 @@ from gong.clients.errors import ClientError, Rejected
 from gong.node.bridge import Owned
 from gong.node.dispatch import Stamp
 from gong.node.types import Address, RequestNumber
-
-ResultT = TypeVar("ResultT")
 
 
 class Asker(Protocol):
@@ -23,11 +21,11 @@ class Asker(Protocol):
         """Return the shard of the operation before `seq`, or -1 if it has completed or is absent."""
 
 
-def nobody(_: "Handle[Any]") -> None:
+def nobody(_: Handle[Any]) -> None:
     """Do nothing. This is the default completion callback."""
 
 
-class Handle(Owned, Awaitable[ResultT], Generic[ResultT]):
+class Handle[ResultT](Owned, Awaitable[ResultT]):
     """One operation of a session, which can be awaited for its result.
 
     Awaiting may raise Rejected or Indeterminate. Any number of tasks may await it, any number of
@@ -59,7 +57,7 @@ class Handle(Owned, Awaitable[ResultT], Generic[ResultT]):
         body: bytes,
         deadline: float,
         decode: Callable[[bytes], ResultT],
-        told: Callable[["Handle[ResultT]"], None],
+        told: Callable[[Handle[ResultT]], None],
     ) -> None:
         self._asked_by = session
         self._decode = decode

@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AbstractContextManager, asynccontextmanager
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from gong.clients.client import BlockingClient, Client
 from gong.clients.errors import Rejected
@@ -90,7 +90,7 @@ class KvClient:
         return Listing(self._client, request, lambda key, _: key)
 
     @asynccontextmanager
-    async def session(self, *, window: int = WINDOW) -> AsyncIterator["KvSession"]:
+    async def session(self, *, window: int = WINDOW) -> AsyncIterator[KvSession]:
         """Open a session over all shards; see `Client.session`."""
         async with self._client.session(window=window) as session:
             yield KvSession(session)
@@ -107,9 +107,7 @@ class KvClient:
         return result
 
 
-ResultT = TypeVar("ResultT")
-
-Told = Callable[[Handle[ResultT]], None]
+type Told[ResultT] = Callable[[Handle[ResultT]], None]
 """A callback that receives an operation's handle when its outcome is delivered."""
 
 
@@ -186,7 +184,7 @@ class KvSession(Owned):
         """Issue any operation. `told` is called when its outcome is delivered, and must not raise."""
         return self._issue(operation, _result, told)
 
-    def _issue(
+    def _issue[ResultT](
         self, operation: Operation, decode: Callable[[bytes], ResultT], told: Told[ResultT] = nobody
     ) -> Handle[ResultT]:
         try:
@@ -213,14 +211,14 @@ class BlockingKvClient(Blocking):
     perform = blocking_form(KvClient.perform)
     items: Callable[..., Iterator[tuple[str, str]]]
     keys: Callable[..., Iterator[str]]
-    session: "Callable[..., AbstractContextManager[_BlockingKvSession]]"
+    session: Callable[..., AbstractContextManager[_BlockingKvSession]]
 
 
-if TYPE_CHECKING:
+class _BlockingKvSession(KvSession):
+    """Only describes a type."""
 
-    class _BlockingKvSession(KvSession):
-        def wait_room(self) -> None: ...  # type: ignore[override]
-        def wait_all(self) -> None: ...  # type: ignore[override]
+    def wait_room(self) -> None: ...  # type: ignore[override]
+    def wait_all(self) -> None: ...  # type: ignore[override]
 
 
 def _encoded(operation: Operation) -> bytes:

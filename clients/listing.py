@@ -2,7 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 import trio
 
@@ -19,8 +19,6 @@ from gong.node.wire.kv import (
 )
 from gong.node.wire.messages import explain_unknown
 
-ItemT = TypeVar("ItemT")
-
 
 class _ShardCursor:
     """The position of a listing in one shard."""
@@ -31,7 +29,7 @@ class _ShardCursor:
         self.has_more = True
 
 
-class Listing(Generic[ItemT]):
+class Listing[ItemT]:
     """An asynchronous iterator in key order; see `KvClient.items`.
 
     It holds at most one page per shard, and nothing on the replicas, so it need not be closed. After

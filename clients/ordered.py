@@ -20,7 +20,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
 from random import Random
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn
 
 import trio
 
@@ -50,8 +50,6 @@ WINDOW_MAX: Final = 1000
 
 ENVELOPE_BYTES: Final = 64
 """An upper bound on the bytes that a dispatch adds to a body."""
-
-ResultT = TypeVar("ResultT")
 
 
 class OrderedSession(Owned):
@@ -129,7 +127,7 @@ class OrderedSession(Owned):
         """Accept only this cluster id for its shard. Call this before the first operation."""
         self._connections[affiliation.shard].pin.remember(affiliation)
 
-    def issue(
+    def issue[ResultT](
         self,
         key: str,
         body: bytes,

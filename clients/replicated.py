@@ -10,7 +10,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial, wraps
 from pathlib import Path
 from random import Random
-from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate, Final
 
 import trio
 
@@ -29,9 +29,6 @@ from gong.node.replicated.machine import RESULT_TOO_LARGE
 from gong.node.replicated.member import Callee
 from gong.node.settings import Tls
 from gong.node.tls.credentials import Files
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 __all__ = ["BlockingObjectClient", "ObjectClient", "connect_replicated"]
 
@@ -91,14 +88,14 @@ class _ClientProxy(Proxy):
         vars(self).update(bridged_methods(calls, perform, thread))
 
 
-class BlockingObjectClient(_ClientProxy, Blocking, Generic[T]):
+class BlockingObjectClient[T](_ClientProxy, Blocking):
     """An `ObjectClient` whose methods block, created by `with connect_replicated(...)`."""
 
     object: T
     call: Callable[..., Any]
 
 
-def _bridged(
+def _bridged[**P, T](
     function: Callable[Concatenate[type, P], AbstractAsyncContextManager[ObjectClient]],
 ) -> Callable[Concatenate[type[T], P], Opening[ObjectClient, BlockingObjectClient[T]]]:
     """Like `gong.node.bridge.bridged`, but the blocking `object` gets the type of the class."""

@@ -280,7 +280,7 @@ class ShardClient:
         try:
             with trio.fail_at(deadline):
                 answer = await connection.ask(request, timeout_s)
-        except (ConnectionLost, Distrust):
+        except ConnectionLost, Distrust:
             self._router.leave(connection)
             raise
         except trio.TooSlowError as error:

@@ -2,7 +2,7 @@
 find_package(nanobind CONFIG REQUIRED)
 
 # Builds gong.<package>._native from the remaining arguments. STABLE_ABI takes effect only in release wheels, which set
-# `wheel.py-api`, and only from Python 3.12.
+# `wheel.py-api`.
 #
 # On free-threaded Python, importing a module without FREE_THREADED switches the GIL on, which hides the races that a
 # user is testing for. The modules of `checker` and `history` need no GIL: they have no mutable globals, a reader or a

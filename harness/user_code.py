@@ -138,7 +138,7 @@ def compared_strings(function: object, attribute: str) -> Iterator[tuple[str, st
 def _nodes_of(file: str) -> list[ast.AST]:
     try:
         return list(ast.walk(ast.parse(Path(file).read_bytes())))
-    except (OSError, SyntaxError):  # the code has no file, or the file is being edited
+    except OSError, SyntaxError:  # the code has no file, or the file is being edited
         return []
 
 

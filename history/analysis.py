@@ -152,7 +152,7 @@ class Timings:
         self.outcomes = outcomes
         """Indices into `OUTCOMES`."""
 
-    def chosen(self, is_chosen: bytes) -> "Timings":
+    def chosen(self, is_chosen: bytes) -> Timings:
         """Return the timings of the operations whose bytes are not 0. Missing bytes count as 0."""
         part = Timings(())
         part.positions = list(compress(self.positions, is_chosen))
@@ -161,7 +161,7 @@ class Timings:
         part.outcomes = bytes(compress(self.outcomes, is_chosen))
         return part
 
-    def at(self, places: Sequence[int]) -> "Timings":
+    def at(self, places: Sequence[int]) -> Timings:
         """Return the timings of the operations at these places, which are in ascending order."""
         part = Timings(())
         part.positions = list(map(self.positions.__getitem__, places))
@@ -170,7 +170,7 @@ class Timings:
         part.outcomes = bytes(map(self.outcomes.__getitem__, places))
         return part
 
-    def with_outcome(self, outcome: Outcome, places: Iterable[int]) -> "Timings":
+    def with_outcome(self, outcome: Outcome, places: Iterable[int]) -> Timings:
         """Return the same timings, in which the operations at these places have another outcome."""
         outcomes, changed = bytearray(self.outcomes), Timings(())
         for place in places:

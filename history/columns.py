@@ -19,16 +19,14 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import compress, repeat
 from sys import intern
-from typing import TYPE_CHECKING, Any, Final, cast, overload
+from typing import Any, Final, cast, overload
 
 import msgspec
 
 from gong.history.event import Stamp, Value
 from gong.history.operation import Operation, Outcome
 from gong.history.positions import position
-
-if TYPE_CHECKING:
-    from gong.history import _native
+lazy from gong.history import _native
 
 NULL: Final = 0
 TRUE: Final = 4
@@ -54,7 +52,7 @@ _CONSTANTS: Final = {NULL: None, TRUE: True, FALSE: False, ABSENT: None}
 class Columns:
     """The columns of one history, with methods that decode their words."""
 
-    def __init__(self, native: "_native.Columns") -> None:
+    def __init__(self, native: _native.Columns) -> None:
         self.native: Final = native
         """The arrays; they live as long as any view of them."""
         self.operation_class = Operation
@@ -88,11 +86,11 @@ class Columns:
     # Creating a view of a native array takes longer than decoding a value, so these two are kept.
 
     @cached_property
-    def _pairs(self) -> "memoryview[int]":
+    def _pairs(self) -> memoryview[int]:
         return self.native.pairs
 
     @cached_property
-    def _text_ends(self) -> "memoryview[int]":
+    def _text_ends(self) -> memoryview[int]:
         return self.native.text_ends
 
     def value(self, word: int) -> Value:
@@ -133,7 +131,7 @@ class Columns:
         return compress(column, bytes(self.native.f).translate(is_named))
 
     def words(
-        self, column: "memoryview[int]", names: Container[str], outcome: Outcome | None = None
+        self, column: memoryview[int], names: Container[str], outcome: Outcome | None = None
     ) -> set[int]:
         """Return the distinct words that operations with one of these names have in `column`.
 
@@ -145,7 +143,7 @@ class Columns:
     def find(
         self,
         words: Iterable[int],
-        column: "memoryview[int]",
+        column: memoryview[int],
         names: Container[str],
         outcome: Outcome | None = None,
     ) -> list[int]:
@@ -167,7 +165,7 @@ class Columns:
         line, columns = self.native.line[index], self.native.column
         return None if line == NOWHERE else position(line, 0 if columns is None else columns[index])
 
-    def times(self, column: "memoryview[int]") -> Sequence[int | float]:
+    def times(self, column: memoryview[int]) -> Sequence[int | float]:
         """Decode a column of times. Entries at which the column holds `NO_NUMBER` are meaningless."""
         return column.cast("B").cast("d") if self.native.has_real_times else column
 
@@ -182,7 +180,7 @@ class Columns:
         names = [intern(name) for name in native.names]
         calls, returns = self.ranks
 
-        def words(column: "memoryview[int] | None", default: int) -> Iterator[int]:
+        def words(column: memoryview[int] | None, default: int) -> Iterator[int]:
             return repeat(default) if column is None else iter(column[begin:end])
 
         rows = zip(

@@ -83,7 +83,7 @@ class History:
     """Reads what the file's completion of an operation has, and the operation does not keep."""
 
     @property
-    def other_reading(self) -> "History | None":
+    def other_reading(self) -> History | None:
         """The same history with whole values, if its operations were split by keys without a declaration."""
         return getattr(self.operations, "other_reading", None)
 

@@ -41,7 +41,7 @@ def memory_limited(limit_mb: float | None) -> Iterator[None]:
 
     try:
         handler, has_timer = signal.signal(signal.SIGVTALRM, poll), True
-    except (AttributeError, ValueError):  # on Windows, and outside the main thread
+    except AttributeError, ValueError:  # on Windows, and outside the main thread
         handler, has_timer = None, False
     outer = _limit_mb.set(limit_mb)
     try:
@@ -138,7 +138,7 @@ else:
                 pages = int(os.read(file, 256).split()[1])
             finally:
                 os.close(file)
-        except (OSError, IndexError, ValueError):
+        except OSError, IndexError, ValueError:
             return peak_resident_mb()
         return pages * mmap.PAGESIZE / MEGABYTE
 
@@ -146,7 +146,7 @@ else:
         """Return the peak resident memory of this process so far, in megabytes."""
         try:
             return _listed_mb(_STATUS, "VmHWM:")
-        except (OSError, IndexError):
+        except OSError, IndexError:
             return resident_bound_mb()
 
     def resident_bound_mb() -> float:

@@ -1,9 +1,7 @@
 """Where a record is in its file: a line number, with a column if the line holds several records."""
 
 from collections.abc import Iterable, Iterator
-from typing import Final, Self, TypeVar
-
-T = TypeVar("T")
+from typing import Final, Self
 
 
 class Position(int):
@@ -83,7 +81,7 @@ class Cursor:
         return self._line, self._column + len(passed)
 
 
-def positioned(records: Iterable[tuple[tuple[int, int], T]]) -> Iterator[tuple[int, T]]:
+def positioned[T](records: Iterable[tuple[tuple[int, int], T]]) -> Iterator[tuple[int, T]]:
     """Replace each line and column by a `Position` if the line is shared, and otherwise by the line."""
     held: tuple[int, int, T] | None = None
     is_shared = False

@@ -175,7 +175,7 @@ def is_value_object(value: object) -> bool:
         return False
     try:
         hash(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

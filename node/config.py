@@ -413,6 +413,6 @@ def _explain(error: str, data: dict[str, Any]) -> str:
     try:
         for part in re.findall(r"[^.\[\]]+", key):
             value = value[int(part)] if part.isdigit() else value[part]
-    except (KeyError, IndexError, TypeError):
+    except KeyError, IndexError, TypeError:
         return f"{key}: {reason}"
     return f"{key}: {reason}" if isinstance(value, dict | list) else f"{key}: {value!r}: {reason}"

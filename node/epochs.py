@@ -32,7 +32,7 @@ class Epoch:
     ballot: Ballot = NO_BALLOT
     leader: ReplicaId | None = None
 
-    def after(self, ballot: Ballot, leader: ReplicaId) -> "Epoch":
+    def after(self, ballot: Ballot, leader: ReplicaId) -> Epoch:
         """The epoch of the leader of `ballot`: this one, unless the ballot is higher."""
         if ballot <= self.ballot:
             return self

@@ -80,7 +80,7 @@ class InstanceSet:
         """The number up to which all instances of `row` are in the set."""
         return self.upto[row] if row < len(self.upto) else 0
 
-    def copy(self) -> "InstanceSet":
+    def copy(self) -> InstanceSet:
         """Return an independent copy."""
         return InstanceSet(self.upto, self.beyond)
 

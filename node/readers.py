@@ -117,7 +117,7 @@ class Readers:
         assert not self._readers
         self._epoll = None
 
-    async def _run(self, epoll: "select.epoll", before: Callable[[], None], after: After) -> None:
+    async def _run(self, epoll: select.epoll, before: Callable[[], None], after: After) -> None:
         while True:
             await trio.lowlevel.wait_readable(epoll.fileno())
             no_wait_at = trio.current_time() + BATCH_WAIT_S
@@ -241,7 +241,7 @@ class Readers:
             self._epoll.unregister(descriptor)  # the kernel unregisters closed sockets itself
 
 
-def _pause(epoll: "select.epoll") -> list[tuple[int, int]]:
+def _pause(epoll: select.epoll) -> list[tuple[int, int]]:
     """Return the ready descriptors, pausing briefly if there are none yet."""
     ready = epoll.poll(0)
     if not ready:

@@ -174,7 +174,7 @@ class _Server:
                     return
                 async for line in _lines(stream):
                     await stream.send_all(await self._answer(line) + b"\n")
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             pass  # the client has gone and needs no response
         finally:
             self._connections -= 1

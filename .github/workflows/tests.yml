@@ -26,12 +26,15 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0 # .ci/run compares with an earlier commit
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       # Some tests run virtual time without root.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       # The tests use Debian's servers, and need namespaces, ptrace and FUSE. git accepts only a checkout that its user owns.
       - run: >-
           docker run --rm --init --privileged --shm-size 1g --env LANG=C.UTF-8 --volume "$PWD:/checkout:ro"
-          buildpack-deps:bookworm-scm
+          --volume "$(command -v node):/usr/local/bin/node:ro" python:3.15-bookworm
           sh -c 'cp -r /checkout /gong && /gong/.ci/run "$@"' -
           ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--all' ||
           format('--base {0}', github.event.pull_request.base.sha || github.event.before) }}

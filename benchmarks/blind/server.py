@@ -26,7 +26,7 @@ def _address(text: str) -> tuple[str, int]:
 class Connection:
     """A socket with its buffers. `parse` consumes the complete messages of `received`."""
 
-    def __init__(self, stream: socket.socket, parse: Callable[["Connection"], None]) -> None:
+    def __init__(self, stream: socket.socket, parse: Callable[[Connection], None]) -> None:
         self.stream = stream
         self.parse = parse
         self.received = b""
@@ -117,7 +117,7 @@ class Server:
     def _accept(self, listener: socket.socket, parse: Callable[[Connection], None]) -> None:
         try:
             stream, _ = listener.accept()
-        except (BlockingIOError, ConnectionError):  # the client has already given up
+        except BlockingIOError, ConnectionError:  # the client has already given up
             return
         self._watch(stream, parse)
 

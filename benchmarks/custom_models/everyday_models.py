@@ -175,7 +175,7 @@ class Funds:
     balance: int = 0
     version: int = 0
 
-    def plus(self, amount: int) -> "Funds":
+    def plus(self, amount: int) -> Funds:
         """Return the funds after a change."""
         return Funds(self.balance + amount, self.version + 1)
 

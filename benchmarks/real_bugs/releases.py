@@ -27,7 +27,7 @@ class Release(NamedTuple):
     libraries: tuple[str, ...] = ()
     """Further requirements for pip, or further packages of that suite. With `libc6`, the programs
     also run on an older Debian."""
-    server: "Release | None" = None
+    server: Release | None = None
     """The release of a server that a client library needs."""
     is_shared_library: bool = False
 

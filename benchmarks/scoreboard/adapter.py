@@ -38,7 +38,7 @@ class Server(gong.System):
         """Let the server import its modules."""
         return {"PYTHONPATH": str(ROOT)}
 
-    def client(self, node: gong.Node) -> "Client":
+    def client(self, node: gong.Node) -> Client:
         """Connect to the node."""
         return Client(node, self.operation_timeout_s)
 

@@ -11,12 +11,12 @@ import traceback
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 RECONNECT_S: Final = 0.1
 LINE_BYTES_MAX: Final = 2**26
 
-Message: TypeAlias = dict[str, Any]
+type Message = dict[str, Any]
 
 
 class Node(ABC):

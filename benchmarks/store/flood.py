@@ -57,8 +57,8 @@ class Outcome:
     flood: Flood
     grown_mb: dict[int, float]
     """The peak memory growth of each replica."""
-    quiet: "Service"
-    flooded: "Service"
+    quiet: Service
+    flooded: Service
     """The service that the well-behaved clients received before and during the flood."""
     problems: Counter[str]
     """The errors that the well-behaved clients received."""

@@ -86,7 +86,7 @@ class Flooder:
             async with await trio.open_tcp_stream(*self._address) as stream:
                 await stream.send_all(preface(Speaker.CLIENT) + hello)
                 yield stream
-        except (OSError, trio.BrokenResourceError, trio.ClosedResourceError):
+        except OSError, trio.BrokenResourceError, trio.ClosedResourceError:
             self._flood.closed += 1
 
     async def _repeat(self, data: bytes) -> None:

@@ -160,7 +160,7 @@ class _Session:
         self._name, self._answered = ClientId(Random().getrandbits(60)), RequestNumber(0)
 
     @classmethod
-    async def open(cls, address: Address) -> "_Session":
+    async def open(cls, address: Address) -> _Session:
         session = cls(await trio.open_tcp_stream(address.host, address.port))
         await session._stream.send_all(greeting("", is_forwarded=False))
         (opened,) = await session._ask([b""], 0, Opened)

@@ -8,7 +8,7 @@ result cannot be explained.
 
 from collections.abc import Hashable, Iterator, Mapping
 from enum import IntEnum
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from msgspec import Struct, structs
 
@@ -218,7 +218,7 @@ class Counted(Struct, frozen=True):
     """Given the numbers of earlier acquires and releases, or adds and removes, no order explains the culprit."""
 
     culprit: Mention
-    thing: "Thing"
+    thing: Thing
     last: Mention
     ups: int
     """The number of acquires or adds that had succeeded when `last` completed."""
@@ -896,8 +896,6 @@ ACROSS_KEYS: Final = (
 )
 """The findings whose operations may be on different keys."""
 
-_Fact = TypeVar("_Fact")
-
 
 def mentions_in(fact: object) -> Iterator[Mention]:
     """Yield the operations that an explanation of a finding or a scope lists."""
@@ -913,7 +911,7 @@ def mentions_in(fact: object) -> Iterator[Mention]:
         yield from mentions_in(structs.astuple(fact))
 
 
-def as_recorded(fact: _Fact, originals: Mapping[int, Operation]) -> _Fact:
+def as_recorded[Fact](fact: Fact, originals: Mapping[int, Operation]) -> Fact:
     """Restore the operations in a finding about a core, in which shrinking may have removed responses."""
     restored: object = fact
     if isinstance(fact, Mention):
@@ -922,4 +920,4 @@ def as_recorded(fact: _Fact, originals: Mapping[int, Operation]) -> _Fact:
         restored = tuple(as_recorded(item, originals) for item in cast("tuple[object]", fact))
     elif isinstance(fact, Struct) and type(fact).__module__ == __name__:
         restored = type(fact)(*as_recorded(structs.astuple(fact), originals))
-    return cast("_Fact", restored)
+    return cast("Fact", restored)

@@ -75,7 +75,7 @@ def holds_values(model: Model) -> bool:
 
 def _explained(
     details: Explanation,
-    key: "RegisterHistory",
+    key: RegisterHistory,
     read: Operation,
     write: Operation,
     recovery: Recovery,
@@ -113,7 +113,7 @@ def _explained(
 
 
 def _describe_loss(
-    key: "RegisterHistory", read: Operation, step: str, proof: Operation, recovery: Recovery
+    key: RegisterHistory, read: Operation, step: str, proof: Operation, recovery: Recovery
 ) -> str:
     """Say how `proof` shows that the write which `read` missed is gone. `step` names `read` in the text."""
     when = "after the faults had ended" if recovery.faults else "long after the write"

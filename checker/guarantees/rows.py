@@ -152,7 +152,7 @@ def _from_columns(
             for word in words
         )  # fmt: skip
 
-    def shared(words: "memoryview[int]") -> Iterable[Value]:
+    def shared(words: memoryview[int]) -> Iterable[Value]:
         distinct = set(words)
         return map(dict(zip(distinct, decoded(distinct), strict=True)).__getitem__, words)
 

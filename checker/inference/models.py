@@ -79,7 +79,7 @@ class _Sample:
     results: dict[str, list[Value]]
 
     @classmethod
-    def of(cls, history: History) -> "_Sample":
+    def of(cls, history: History) -> _Sample:
         arguments, results = (
             defaultdict[str, list[Value]](list),
             defaultdict[str, list[Value]](list),

@@ -106,5 +106,5 @@ def _form(value: Value) -> str:
 
     try:
         return json.dumps(value, separators=(",", ":"), ensure_ascii=False).casefold()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return ""

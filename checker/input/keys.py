@@ -7,7 +7,7 @@ correct history. A reader of files cannot tell, so it keeps both; see `gong.hist
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.errors import CheckerError
@@ -22,15 +22,13 @@ from gong.history import History, Operation, Outcome
 from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair
 from gong.history.schema.readings import settled, unsplit
 
-_Given = TypeVar("_Given")
-
 _WORK_MAX: Final = 1_000_000
 """The work of trying one reading. It usually takes a few milliseconds."""
 
 _STEPS_MAX: Final = 100
 
 
-def with_keys_for(given: _Given, model: Model) -> _Given:
+def with_keys_for[Given](given: Given, model: Model) -> Given:
     """Return the history in the reading that fits the model. If both do, it keeps its other reading."""
     return settled(given, partial(_is_keyed, model=model))
 
@@ -104,6 +102,6 @@ def _misfits(
                     rejections += 1
                 else:
                     states[key] = after
-            except (CheckerError, TypeError, ValueError, LookupError):
+            except CheckerError, TypeError, ValueError, LookupError:
                 errors += 1  # the check reports it, if this reading is chosen
     return errors, rejections

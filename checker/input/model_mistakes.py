@@ -212,7 +212,7 @@ def _is_immutable(value: object) -> bool:
 def _copy_of(state: State) -> State:
     try:
         return copy.deepcopy(state)
-    except (TypeError, copy.Error):
+    except TypeError, copy.Error:
         return state  # this state cannot be examined
 
 

@@ -19,7 +19,7 @@ from gong.history.schema.fields import KEY, Fields
 from gong.history.schema.keyed import is_key, is_pair, only_item
 
 
-def reject_unkeyed(history: History | list[Operation], names: "ObjectNames") -> None:
+def reject_unkeyed(history: History | list[Operation], names: ObjectNames) -> None:
     """Reject a history for a built-in model if its first operations have keys in their arguments.
 
     Raises:

@@ -25,7 +25,7 @@ _OF_TOO_LITTLE: Final = (DoubtKind.NO_RESULT, DoubtKind.NO_SUCCESS)
 class Conclusion:
     """The declarations for some checks."""
 
-    declarations: "Sequence[Declaration]" = ()
+    declarations: Sequence[Declaration] = ()
     option: str = ARGUMENT
     """How the user declares a finding."""
 

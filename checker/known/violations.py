@@ -3,7 +3,6 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from math import inf
-from typing import TypeVar
 
 from gong.checker.doubting.survey import clients_of
 from gong.checker.explain.explanation import Anomaly
@@ -17,12 +16,10 @@ from gong.checker.stages.case import Case
 from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Verdict
 from gong.history import History
 
-_Violation = TypeVar("_Violation", bound=NotLinearizable | Invalid)
 
-
-def accepted_violations(
-    case: Case, verdict: _Violation, declarations: Sequence[Declaration]
-) -> tuple[list[KnownFailure], _Violation]:
+def accepted_violations[Violation: NotLinearizable | Invalid](
+    case: Case, verdict: Violation, declarations: Sequence[Declaration]
+) -> tuple[list[KnownFailure], Violation]:
     """Return the accepted anomalies, or none and a verdict that names the first undeclared one."""
     model, options = case.model, case.options
 
@@ -58,7 +55,9 @@ def _sightings(verdict: NotLinearizable | Invalid, rest: RestOfHistory) -> Itera
     yield from rest.sightings()
 
 
-def _with_losses(verdict: _Violation, history: History, model: Model) -> _Violation:
+def _with_losses[Violation: NotLinearizable | Invalid](
+    verdict: Violation, history: History, model: Model
+) -> Violation:
     """Name a lost write as a run does, because the declaration of a stale read must not accept it."""
     heals = [e.time for e in history.annotations if e.f == "heal" and e.time is not None]
     is_run = "nemesis" in history.header
@@ -67,7 +66,7 @@ def _with_losses(verdict: _Violation, history: History, model: Model) -> _Violat
     return replace(verdict, counterexample=found)
 
 
-def _with_line(verdict: _Violation, line: str) -> _Violation:
+def _with_line[Violation: NotLinearizable | Invalid](verdict: Violation, line: str) -> Violation:
     found = verdict.counterexample
     found = replace(found, explanation=f"{found.explanation}\n{line}")
     return replace(verdict, counterexample=found)

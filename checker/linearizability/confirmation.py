@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from time import perf_counter
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec import structs
 
@@ -29,8 +29,6 @@ from gong.checker.verifier.certificate import CoreEvidence
 from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
 from gong.history import Operation, Outcome
-
-T = TypeVar("T")
 
 STRICT_PROOFS: Final = "GONG_STRICT_PROOFS"
 """gong's tests and benchmarks set this variable. Their models are right, so a rejected proof is a bug."""
@@ -159,7 +157,7 @@ def _with_grace(meter: Meter) -> Meter:
     return Meter(structs.replace(limits, time_limit_s=least_s))
 
 
-def _within(most: int, meter: Meter, work: Callable[[], T]) -> T | None:
+def _within[T](most: int, meter: Meter, work: Callable[[], T]) -> T | None:
     """Return the result of `work`, or None if it reaches a limit or a state in which the model fails."""
     with suppress(LimitReached, ModelError), limited(_with_grace(meter).allowing(most)):
         return work()

@@ -124,7 +124,7 @@ class Task(Struct, kw_only=True):
     search: str = "auto"
     """Which general search to use: the `engine` argument of `check`."""
     partitioned: bool = True
-    executor: "Executor | None" = None
+    executor: Executor | None = None
     progress: Progress = field(default_factory=Progress)
 
     @property

@@ -6,17 +6,14 @@ Importing all engines would take longer than checking a small history.
 # ruff: noqa: N813, PLC0415, PLR0912 - tables of imports, which mypy and editors can follow
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from gong.checker.budget import Meter
 from gong.checker.linearizability.engine import Engine
 from gong.checker.model import Model
 from gong.checker.verdict import Verdict
 from gong.history import History, Operation
-
-if TYPE_CHECKING:
-    from gong.checker.linearizability.key_engine import KeyEngine
-    from gong.checker.linearizability.search.general import KeySearch
+lazy from gong.checker.linearizability.key_engine import KeyEngine
+lazy from gong.checker.linearizability.search.general import KeySearch
 
 VariantChooser = Callable[
     [History | list[Operation], Model, Meter, Callable[..., Verdict]], Model | Verdict
@@ -46,7 +43,7 @@ def engine(name: str) -> Engine:
     return run
 
 
-def key_engine(name: str) -> "KeyEngine":
+def key_engine(name: str) -> KeyEngine:
     """Return an engine that checks one key."""
     create: Callable[[], KeyEngine]
     match name:
@@ -99,7 +96,7 @@ def key_engine(name: str) -> "KeyEngine":
     return create()
 
 
-def _collection_engine(name: str) -> "KeyEngine":
+def _collection_engine(name: str) -> KeyEngine:
     create: Callable[[], KeyEngine]
     match name:
         case "distinct-queue":
@@ -135,7 +132,7 @@ def _collection_engine(name: str) -> "KeyEngine":
     return create()
 
 
-def search(name: str) -> "KeySearch":
+def search(name: str) -> KeySearch:
     """Return a search of one key."""
     match name:
         case "general":

@@ -6,7 +6,7 @@ out. `docs/internals/engines.md` describes each engine.
 
 from collections.abc import Callable
 from functools import cache
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 
@@ -15,9 +15,7 @@ from gong.checker.linearizability.engine import Task
 from gong.checker.model import Model
 from gong.checker.models.built_in import record_of
 from gong.checker.models.routes import Plan
-
-if TYPE_CHECKING:
-    from gong.checker.linearizability.key_engine import KeyEngine
+lazy from gong.checker.linearizability.key_engine import KeyEngine
 
 _FEW_SUSPECTS: Final = 100
 """Up to this number, the suspects explain a violation better than a window does."""
@@ -69,13 +67,13 @@ def plan_of(model: Model) -> Plan:
     return record_of(model).plan
 
 
-def key_engines(model: Model) -> tuple["KeyEngine", ...]:
+def key_engines(model: Model) -> tuple[KeyEngine, ...]:
     """Return the Python engines for one key of `model`, in the order in which they are tried."""
     return _key_engines(plan_of(model).per_key)
 
 
 @cache
-def _key_engines(names: tuple[str, ...]) -> tuple["KeyEngine", ...]:
+def _key_engines(names: tuple[str, ...]) -> tuple[KeyEngine, ...]:
     return tuple(lazy_engines.key_engine(name) for name in names)
 
 

@@ -10,15 +10,13 @@ The verifier keeps lists of its own, so that a mistake here cannot produce a val
 from collections.abc import Callable
 from enum import Enum, auto
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec import Struct
 
 from gong.checker.model import Model
 from gong.checker.models.routes import OF_ITEMS, OF_REGISTERS, OF_SUMS, SWEPT, Plan
 from gong.checker.models.traits import Traits
-
-_ModelClass = TypeVar("_ModelClass", bound=type[Model])
 
 
 class Nesting(Enum):
@@ -159,10 +157,10 @@ _RECORDS: Final[dict[type[Model], Record]] = {}
 _NO_RECORD: Final = Record(plan=Plan(search="user-models"))
 
 
-def has_record(record: Record) -> Callable[[_ModelClass], _ModelClass]:
+def has_record[ModelClass: type[Model]](record: Record) -> Callable[[ModelClass], ModelClass]:
     """Declare a class to be one of gong's own models. Its subclasses do not inherit that."""
 
-    def declare(kind: _ModelClass) -> _ModelClass:
+    def declare(kind: ModelClass) -> ModelClass:
         _RECORDS[kind] = record
         return kind
 

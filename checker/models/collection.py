@@ -16,7 +16,7 @@ from gong.checker.values import Value, show, token, value_of
 
 
 class _RunningCollection(Running):
-    def __init__(self, model: "Collection") -> None:
+    def __init__(self, model: Collection) -> None:
         self._collection = model
         self._items: deque[Hashable] = deque(model.initial)
 

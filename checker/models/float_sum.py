@@ -7,8 +7,6 @@ n * 2**-52 * (sum of the absolute values), whatever the order (N. J. Higham, "Ac
 of Numerical Algorithms", section 4.2). The bound also covers a store that adds in decimal.
 """
 
-from __future__ import annotations
-
 import sys
 from math import inf
 from typing import Final

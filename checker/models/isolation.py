@@ -127,7 +127,7 @@ class Level(NamedTuple):
             return self.base.value
         return ("", "strong-session-", "strong-")[self.ordering] + self.base
 
-    def implies(self, other: "Level") -> bool:
+    def implies(self, other: Level) -> bool:
         """Whether every history that satisfies this level also satisfies `other`."""
         return self.ordering >= other.ordering and _includes(self.base, other.base)
 

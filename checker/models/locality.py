@@ -37,7 +37,7 @@ class Locality:
         self._model, self._actions = model, list(actions) if has_source(model) else []
 
     @cached_property
-    def _families(self) -> "Families | None":
+    def _families(self) -> Families | None:
         if type(self._model) is ClassModel or not self._actions:
             return None
         from gong.checker.models.source.families import Families
@@ -49,14 +49,14 @@ class Locality:
             return None
 
     @cached_property
-    def _fields(self) -> "Fields":
+    def _fields(self) -> Fields:
         from gong.checker.models.source.fields import Fields
 
         assert self._families is not None
         return Fields(self._families, self._model.initial)
 
     @cached_property
-    def _shown(self) -> "locality.StatesShown | Fields":
+    def _shown(self) -> locality.StatesShown | Fields:
         if self._families is None:
             return locality.StatesShown(self._model, self._actions)
         return self._fields

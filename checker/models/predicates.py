@@ -8,14 +8,12 @@ import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, lru_cache
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
 from gong.checker.values import Value, token
 from gong.history import Operation
-
-T = TypeVar("T")
 
 PREDICATE_EXAMPLES: Final = (
     'true, ["range", LOW, HIGH], ["=", VALUE], ["<", NUMBER], ["<=", NUMBER], [">", NUMBER], '
@@ -123,7 +121,7 @@ def _conditions(given: Value) -> list[RowCondition] | None:
     return None
 
 
-def shared(create: Callable[[Hashable, Hashable], T]) -> Callable[[Hashable, Hashable], T]:
+def shared[T](create: Callable[[Hashable, Hashable], T]) -> Callable[[Hashable, Hashable], T]:
     """Cache a function of a key and a value, so that the reads of one row share its result."""
     return lru_cache(_SHARED_MAX, typed=True)(create)
 

@@ -38,7 +38,7 @@ def is_remembered(model: str) -> bool:
     try:
         files = files_of(model)
         return bool(files) and _mark(files).exists()
-    except (OSError, RuntimeError, ValueError):
+    except OSError, RuntimeError, ValueError:
         return False
 
 

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import cache
 from math import inf
-from typing import Annotated, Any, Final, Generic, Literal, NamedTuple, TypeVar
+from typing import Annotated, Any, Final, Literal, NamedTuple
 
 from msgspec import Meta, Struct, ValidationError, convert, defstruct, field
 
@@ -38,12 +38,11 @@ _AFTER_ALL_STRINGS: Final = "\U0010ffff" * 4
 
 _Revision = Annotated[int, Meta(ge=0)]
 _Positive = Annotated[int, Meta(ge=1)]
-_K = TypeVar("_K")
 
 
-class _Query(Struct, Generic[_K], forbid_unknown_fields=True, gc=False):
-    start: _K | None = None
-    end: _K | None = None
+class _Query[K](Struct, forbid_unknown_fields=True, gc=False):
+    start: K | None = None
+    end: K | None = None
     limit: _Revision | None = None
     revision: _Revision | None = None
     initial: bool | None = None
@@ -54,10 +53,10 @@ class _Query(Struct, Generic[_K], forbid_unknown_fields=True, gc=False):
         self.end = None if self.end == OPEN_END else self.end
 
 
-class _Transaction(Struct, Generic[_K], forbid_unknown_fields=True, gc=False):
-    conditions: tuple[tuple[_K, _Revision], ...] = field(default=(), name="if")
+class _Transaction[K](Struct, forbid_unknown_fields=True, gc=False):
+    conditions: tuple[tuple[K, _Revision], ...] = field(default=(), name="if")
     then: tuple[list[Any], ...] = ()
-    otherwise: tuple[tuple[Literal["get"], _K], ...] = field(default=(), name="else")
+    otherwise: tuple[tuple[Literal["get"], K], ...] = field(default=(), name="else")
 
 
 class _Forms(NamedTuple):

@@ -216,7 +216,7 @@ def search_history(
 
 
 def _in_turn(
-    search: "_Searcher",
+    search: _Searcher,
     parts: list[list[Operation]],
     order: Consistency,
     meter: Meter,

@@ -3,15 +3,12 @@
 from collections import deque
 from collections.abc import Hashable, Iterable, Sequence
 from itertools import pairwise
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from gong.checker.limits import check_limits
 
 _BETWEEN_LOOKS: Final = 4096
 """The number of nodes sorted between two checks of the limits, which takes milliseconds."""
-
-Name = TypeVar("Name", bound=Hashable)
-"""The identifier of an operation."""
 
 
 class _Moment:
@@ -20,8 +17,8 @@ class _Moment:
     __slots__ = ()
 
 
-class PrecedenceGraph(Generic[Name]):
-    """A set of precedence constraints.
+class PrecedenceGraph[Name: Hashable]:
+    """A set of precedence constraints on operations, each of which has a `Name`.
 
     Sorting takes linear time. The result depends only on the order in which constraints are added.
     """

@@ -38,7 +38,7 @@ def verified_stamps(
     try:
         order = order_from_stamps(operations, model, Consistency(consistency))
         return None if order is None else verified(operations, model, order, consistency)
-    except (OperationError, ModelError):
+    except OperationError, ModelError:
         return None
 
 

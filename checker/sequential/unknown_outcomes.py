@@ -197,7 +197,7 @@ class _Unobserved:
     """The earliest position that real time and issue order allow."""
     upper: int
     """The position of the successor that implies that this operation took effect."""
-    previous: "_Unobserved | None"
+    previous: _Unobserved | None
     """The previous crashed operation of the session that has the same successor."""
     place: int | None = None
     """The position that was assigned, if any."""

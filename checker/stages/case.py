@@ -43,7 +43,7 @@ class Options(Struct, frozen=True, kw_only=True):
     consistency: str = "linearizable"
     shrink: bool = True
     partitioned: bool = True
-    executor: "Executor | None" = None
+    executor: Executor | None = None
     proposed: Sequence[int] | None = None
     assumptions: Assumptions = NO_ASSUMPTIONS
     """The declared facts. They require linearizability and a model with a `step`."""

@@ -3,7 +3,6 @@
 # ruff: noqa: PLC0415 - see `gong.checker.stages`
 from dataclasses import replace
 from time import perf_counter
-from typing import TypeVar
 
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.limits import LimitReached, limited
@@ -14,8 +13,6 @@ from gong.checker.stages.confirmation import shrink, verified
 from gong.checker.verdict import Invalid, NotLinearizable, Statistics, Undecided, Verdict
 from gong.history import History, Outcome
 from gong.history.columns import OUTCOMES
-
-_Violation = TypeVar("_Violation", NotLinearizable, Invalid)
 
 
 def explain(case: Case, verdict: Verdict, unshrunk: Unshrunk | None) -> Verdict:
@@ -67,7 +64,9 @@ def _with_smaller_core(case: Case, settled: NotLinearizable, unshrunk: Unshrunk)
     return replace(settled, counterexample=found, shrinking_s=shrinking_s)
 
 
-def _with_origin(case: Case, verdict: _Violation) -> _Violation:
+def _with_origin[Violation: (NotLinearizable, Invalid)](
+    case: Case, verdict: Violation
+) -> Violation:
     """Say where a value that was never written may have come from."""
     if verdict.counterexample.anomaly != Anomaly.NEVER_WRITTEN:
         return verdict

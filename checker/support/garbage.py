@@ -3,10 +3,6 @@
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Final
-
-_FROZEN_BY_PYTHON_MAX: Final = 1_000
-"""Python 3.12 starts with a few hundred frozen objects. A call of `gc.freeze` adds many thousands."""
 
 
 @contextmanager
@@ -24,7 +20,7 @@ def without_gc() -> Iterator[None]:
 @contextmanager
 def collecting_only_new_objects() -> Iterator[None]:
     """Hide the existing objects from the collector, unless the program has frozen some itself."""
-    if gc.get_freeze_count() > _FROZEN_BY_PYTHON_MAX:
+    if gc.get_freeze_count():
         yield  # `gc.unfreeze` would thaw those too
         return
     gc.freeze()

@@ -130,7 +130,7 @@ def _compile(
             plain, rewritten = (
                 compile(one, file, "exec", dont_inherit=True) for one in (source, tree)
             )
-    except (SyntaxError, ValueError):  # the file has changed, or the transformer does not fit it
+    except SyntaxError, ValueError:  # the file has changed, or the transformer does not fit it
         return None
     return plain, rewritten
 

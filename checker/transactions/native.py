@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise, starmap
 from operator import le
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -37,9 +37,7 @@ from gong.checker.values import token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import OUTCOMES, Columns
 from gong.history.files.columnar import columns_of, in_call_order
-
-if TYPE_CHECKING:
-    from gong.checker._native import TransactionAnalysis, _EdgeLists
+lazy from gong.checker._native import TransactionAnalysis, _EdgeLists
 
 _VISIBLE: Final = {
     BaseLevel.MONOTONIC_ATOMIC_VIEW: 0,
@@ -66,7 +64,7 @@ _UNREQUESTED_MAX: Final = 5_000
 """A longer history goes to the reference only for the requested level, because that takes seconds."""
 
 
-def native_analysis(history: History, model: str) -> "NativeAnalysis | SerialAnalysis | None":
+def native_analysis(history: History, model: str) -> NativeAnalysis | SerialAnalysis | None:
     """Return the analysis of a history, or None if only the reference can make it.
 
     Raises:
@@ -106,7 +104,7 @@ def native_analysis(history: History, model: str) -> "NativeAnalysis | SerialAna
     return SerialAnalysis(operations, _counts(columns, native), memoryview(order).cast("i"), model)
 
 
-def _counts(columns: Columns, native: "TransactionAnalysis") -> tuple[int, int, int]:
+def _counts(columns: Columns, native: TransactionAnalysis) -> tuple[int, int, int]:
     ok = bytes(columns.native.outcome).count(OUTCOMES.index(Outcome.OK))
     return ok, *native.counts()
 
@@ -146,7 +144,7 @@ class NativeAnalysis:
         self,
         operations: Sequence[Operation],
         columns: Columns,
-        native: "TransactionAnalysis",
+        native: TransactionAnalysis,
         model: str,
     ) -> None:
         self._columns = columns  # `native` borrows their memory
@@ -185,7 +183,7 @@ class NativeAnalysis:
             ]
             yield Occurrences(CycleClass(cycle_class).anomaly(Ordering(ordering)), total, proofs)
 
-    def _simplified(self, cycles: "_EdgeLists") -> list[list[Edge]]:
+    def _simplified(self, cycles: _EdgeLists) -> list[list[Edge]]:
         decoded = ([Edge(*e[:3], _key(e[3]), *e[4:]) for e in edges] for edges in watched(cycles))
         return [simplified(cycle, len(self.operations)) for cycle in decoded]
 

@@ -210,7 +210,7 @@ async def diagnose(contact: Contact) -> str:
     """
     try:
         views = await look(contact)
-    except (CannotConnect, AdminError):
+    except CannotConnect, AdminError:
         return ""  # the caller has an error of its own to report
     return "; ".join(
         view.problem if len(views) == 1 else f"shard {shard}: {view.problem}"

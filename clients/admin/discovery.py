@@ -65,7 +65,7 @@ class Contact:
     """How long to wait for replicas that may just have been started."""
 
     @classmethod
-    def of_replicas(cls, addresses: Iterable[Address], source: str = "--replica") -> "Contact":
+    def of_replicas(cls, addresses: Iterable[Address], source: str = "--replica") -> Contact:
         """Make a contact from at least one address of a replica."""
         first, *others = dict.fromkeys(addresses)
         return cls(first, is_master=False, fallbacks=tuple(others), source=source)

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -29,8 +29,6 @@ _START_TIMEOUT_S: Final = 5.0
 """`gong node` prints its addresses about a second before its replicas serve them."""
 
 _LOOK_AGAIN_S: Final = 0.05
-
-CommandT = TypeVar("CommandT", bound=Callable[..., Any])
 
 
 def address_of(where: str, text: str) -> Address:
@@ -142,7 +140,10 @@ def options_of(context: click.Context) -> Options:
     return options
 
 
-def shared_option(*names: str, **settings: Any) -> Callable[[CommandT], CommandT]:  # noqa: ANN401 - click's
+def shared_option[CommandT: Callable[..., Any]](
+    *names: str,
+    **settings: Any,  # noqa: ANN401 - click's
+) -> Callable[[CommandT], CommandT]:
     """Declare an option that is recorded in `Options`, for a group or its subcommands."""
 
     def record(context: click.Context, parameter: click.Parameter, value: object) -> None:
@@ -153,7 +154,9 @@ def shared_option(*names: str, **settings: Any) -> Callable[[CommandT], CommandT
     return click.option(*names, expose_value=False, callback=record, **settings)
 
 
-def cluster_options(*, timeout_s: float) -> Callable[[CommandT], CommandT]:
+def cluster_options[CommandT: Callable[..., Any]](
+    *, timeout_s: float
+) -> Callable[[CommandT], CommandT]:
     """Declare the options for reaching a cluster. `timeout_s` is the default of `--timeout`."""
 
     def begin(context: click.Context, _: click.Parameter, value: float | None) -> None:

@@ -13,7 +13,6 @@ from gong.clients import ClientError, Indeterminate, KvClient, open_client
 from gong.clients.admin.cluster_status import diagnose, with_cause
 from gong.clients.admin.discovery import Contact, client_of
 from gong.clients.commands.cluster_options import (
-    CommandT,
     cluster_options,
     options_of,
     shared_option,
@@ -92,14 +91,14 @@ def _check_utf8(
     return value
 
 
-def _options(command: CommandT) -> CommandT:
+def _options[CommandT: Callable[..., Any]](command: CommandT) -> CommandT:
     as_json = shared_option(
         "--json", "as_json", is_flag=True, help="Print the result as one JSON object."
     )
     return as_json(cluster_options(timeout_s=5)(command))
 
 
-def _listing_options(command: CommandT) -> CommandT:
+def _listing_options[CommandT: Callable[..., Any]](command: CommandT) -> CommandT:
     limit = click.option(
         "--limit", type=click.IntRange(min=1), metavar="N", help="List at most N keys."
     )

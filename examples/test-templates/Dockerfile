@@ -1,3 +1,3 @@
-FROM python:3.11-slim
+FROM python:3.15-slim
 RUN pip install --no-cache-dir antithesis
 COPY server.py ready.py /app/

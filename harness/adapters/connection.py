@@ -50,7 +50,7 @@ def has_ended(idle: socket.socket) -> bool:
         # MSG_DONTWAIT alone is not enough: a socket with a timeout would first wait that long for
         # data.
         return bool(looking.poll(0)) and not idle.recv(1, socket.MSG_PEEK)
-    except (OSError, ValueError):  # ValueError: another thread has closed the socket
+    except OSError, ValueError:  # ValueError: another thread has closed the socket
         return True
 
 
@@ -71,7 +71,7 @@ class Connection:
     def __init__(
         self,
         address: str | Callable[[], str],
-        greet: Callable[["Connection"], None] | None = None,
+        greet: Callable[[Connection], None] | None = None,
         timeout_s: float = TIMEOUT_S,
     ) -> None:
         """`address` may be a function that looks up the server for each new connection."""
@@ -159,7 +159,7 @@ class Connection:
             raise ConnectionError(f"the connection to {self.address} is closed")
         try:
             yield connected
-        except (OSError, EOFError, trio.Cancelled):
+        except OSError, EOFError, trio.Cancelled:
             self.close()
             raise
 

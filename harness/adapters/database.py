@@ -139,7 +139,7 @@ class Database(Configurable):
                 client.execute(client.statement(*step))
             client.execute("ROLLBACK")
 
-    def client(self, node: Node) -> "SqlClient":
+    def client(self, node: Node) -> SqlClient:
         """Return a client that connects to the node when it is first used."""
         return SqlClient(self, node)
 

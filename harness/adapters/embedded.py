@@ -95,7 +95,7 @@ def _skipped(file: Path, name: str) -> tuple[int, list[int]] | None:
     """Return the checksum of the file and the lines that the host leaves out, if there are any."""
     try:
         lines = lines_of_test(source := file.read_bytes(), name.partition(".")[0])
-    except (OSError, SyntaxError, ValueError):  # the host reports this when it imports the file
+    except OSError, SyntaxError, ValueError:  # the host reports this when it imports the file
         return None
     return (zlib.crc32(source), lines) if lines else None
 

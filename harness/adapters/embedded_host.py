@@ -20,7 +20,7 @@ from operator import attrgetter
 from pathlib import Path
 from threading import Thread  # noqa: TID251 - the calls of a store block
 from types import ModuleType
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 MARKER: Final = "GONG_EMBEDDED_HOST"
 """The environment variable that is set in this program."""
@@ -28,7 +28,7 @@ _SCRIPT: Final = "__store__"
 """The name under which a script is imported, so that its main block does not run."""
 _READ_BYTES: Final = 1 << 16
 
-Source: TypeAlias = tuple[str, int, str]
+type Source = tuple[str, int, str]
 """The file, the first line and the name of a function."""
 
 

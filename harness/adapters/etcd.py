@@ -274,7 +274,7 @@ def _encode(text: str) -> str:
 def _try_asking(client: Client, path: str, body: object) -> dict[str, Any] | None:
     try:
         return client.ask(path, body)
-    except (OSError, ValueError, Declined):
+    except OSError, ValueError, Declined:
         return None
 
 

@@ -69,7 +69,7 @@ class ProgramClient(JsonLinesClient):
             raise ConnectionError("the client is closed")
         try:
             self._transfer(request)
-        except (BrokenPipeError, EOFError):
+        except BrokenPipeError, EOFError:
             self.close()
             status = self._keeper.returncode
             raise ConnectionError(self._with_log(f"exited with status {status}")) from None

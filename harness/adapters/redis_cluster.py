@@ -94,7 +94,7 @@ class Client(redis_sentinel.Operations):
         try:
             try:
                 connect()
-            except (RedisError, RedisClusterException):
+            except RedisError, RedisClusterException:
                 self._find_master(key)
                 connect()
         except (RedisError, RedisClusterException) as error:

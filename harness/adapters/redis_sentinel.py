@@ -153,7 +153,7 @@ def find_master(sentinels: Sequence[str]) -> str | None:
         sentinel = Connection(address, timeout_s=0.5)
         try:
             found = ask(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", _MASTER)
-        except (OSError, EOFError, Declined):
+        except OSError, EOFError, Declined:
             continue
         finally:
             sentinel.close()

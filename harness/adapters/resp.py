@@ -2,9 +2,8 @@
 
 import re
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
-Reply: TypeAlias = "str | bytes | list[Reply] | None"
+type Reply = "str | bytes | list[Reply] | None"
 """A bulk string is `bytes`. Any other line is a `str` that begins with its type, as in "+OK"."""
 
 

@@ -56,7 +56,7 @@ class System(Database, Embedded):
             configured.use_settings({"read_uncommitted": "1"})
         return Embedded.command(configured, node)
 
-    def connect(self, node: Node) -> "_Remote":
+    def connect(self, node: Node) -> _Remote:
         """Open a connection."""
         return _Remote(Embedded.client(self, node))
 

@@ -32,7 +32,7 @@ class Store:
         except (ValueError, sqlite3.Error) as error:
             sys.exit(str(error))
 
-    def connect(self) -> "_Connection":
+    def connect(self) -> _Connection:
         """Open the connection of one client."""
         return _Connection(open_database(self._pragmas))
 

@@ -312,7 +312,7 @@ class CheckOptions(NamedTuple):
     fields: tuple[str, ...] = ()
     reader: str | None = None
 
-    def with_time_limit(self) -> "CheckOptions":
+    def with_time_limit(self) -> CheckOptions:
         """Return options with which one hard history cannot hold up other work for ever."""
         return self._replace(time_limit_s=self.time_limit_s or _TIME_LIMIT_OF_RUN_S)
 

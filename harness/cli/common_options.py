@@ -4,13 +4,10 @@ from collections.abc import Sequence
 from copy import copy
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import click
 
 from gong.harness.formatting.terminal import echo
-
-_T = TypeVar("_T")
 
 
 class OneSpelling(click.Option):
@@ -35,7 +32,7 @@ A default is a tuple, such as `("a,b",)`.
 """
 
 
-def _last(_: click.Context, option: click.Parameter, given: tuple[_T, ...]) -> _T | None:
+def _last[T](_: click.Context, option: click.Parameter, given: tuple[T, ...]) -> T | None:
     if any(value != given[-1] for value in given[:-1]):
         echo(f"warning: {option.opts[0]} takes one value, so only the last is used", err=True)
     return given[-1] if given else None

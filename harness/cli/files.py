@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import click
 
@@ -18,8 +18,6 @@ from gong.harness.errors import as_input_error
 from gong.history import FORMAT_NAMES, History, HistoryError, load
 from gong.history.files.directories import HISTORY_NAMES, history_in
 from gong.history.files.opening import Source
-
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 
 STDIN: Final = "-"
 _LATEST: Final = "runs/latest"
@@ -253,7 +251,7 @@ def _place(name: str) -> tuple[object, ...] | None:
     return (status.st_dev, status.st_ino) if stat.S_ISREG(status.st_mode) else None
 
 
-def format_option() -> Callable[[_Command], _Command]:
+def format_option[Command: Callable[..., Any]]() -> Callable[[Command], Command]:
     """Return the option `--format`. Its choices are in its help, where they can wrap."""
     return click.option(
         "--format",

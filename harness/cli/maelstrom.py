@@ -3,7 +3,7 @@
 import dataclasses
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 from click.core import ParameterSource
@@ -69,7 +69,6 @@ _OF_ANY_RUN: Final = (
 )
 """The options of `gong run` that Maelstrom does not have."""
 _COUNT: Final = click.IntRange(min=1)
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
 class _Group(click.Group):
@@ -84,7 +83,10 @@ def command() -> None:
     """Test a node for one of Maelstrom's workloads, such as a solution to Gossip Glomers."""
 
 
-def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # noqa: ANN401
+def _option[Function: Callable[..., Any]](
+    *names: str,
+    **more: Any,  # noqa: ANN401 - click's
+) -> Callable[[Function], Function]:
     """Declare an option whose help shows its default, if it has one."""
     return click.option(*names, **{"show_default": "default" in more, **more})
 

@@ -35,7 +35,7 @@ class Inference(NamedTuple):
     """The isolation level that the run records."""
     is_recorded: bool
     """Whether the run records a workload that has this model."""
-    test: "RecordedTest"
+    test: RecordedTest
     command: tuple[str, ...]
     """The command that checks the history, without the model, initial value and guarantee."""
 

@@ -3,7 +3,6 @@
 import shlex
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec import UNSET
 
@@ -15,9 +14,7 @@ from gong.harness.cli.files import FileReport
 from gong.harness.cli.models import Specification, initial_value
 from gong.harness.errors import as_input_error
 from gong.harness.formatting.terminal import echo
-
-if TYPE_CHECKING:
-    from gong.harness.report.excerpt import Excerpt
+lazy from gong.harness.report.excerpt import Excerpt
 
 
 def write_files(
@@ -28,7 +25,7 @@ def write_files(
     html_path: Path | None,
     *,
     reading: Sequence[str],
-    excerpt: "Excerpt | None" = None,
+    excerpt: Excerpt | None = None,
 ) -> None:
     """Write the files that have a path. `files` and `reading` are the command's arguments."""
     specified = judged.specification
@@ -77,7 +74,7 @@ def _write_html(
     files: Sequence[str],
     *,
     reading: Sequence[str],
-    excerpt: "Excerpt | None",
+    excerpt: Excerpt | None,
 ) -> None:
     """Write a report of the history and its verdict."""
     from gong.harness.report import ReportError, write_history_report  # noqa: PLC0415 - jinja2, if asked

@@ -29,7 +29,7 @@ def running_reader() -> Iterator[None]:
     """Tell the exceptions of the user's code from gong's own."""
     try:
         yield
-    except (HistoryError, MemoryLimitReached, MemoryError):
+    except HistoryError, MemoryLimitReached, MemoryError:
         raise
     except (Exception, SystemExit) as why:
         raise ReaderError from why
@@ -70,7 +70,7 @@ class ObservedReader:
 class _File:
     """The lines in which one file has records, and the lines that the reader has yielded."""
 
-    def __init__(self, path: str, usage: "_Usage") -> None:
+    def __init__(self, path: str, usage: _Usage) -> None:
         self.path = path
         self.count = 0
         self._usage = usage
@@ -165,7 +165,7 @@ class _Watched(dict[Any, Any]):
         return value
 
     def get(self, name: Any, default: Any = None) -> Any:  # noqa: ANN401
-        return self[name] if name in self else default  # noqa: SIM401 - this is `get`
+        return self[name] if name in self else default
 
     def pop(self, name: Any, *default: Any) -> Any:  # noqa: ANN401
         self.usage.used.add(name)

@@ -116,7 +116,7 @@ def _from_beginning(
         text = msgspec.json.encode(early.value).decode()
         model = specified.model.with_initial(msgspec.json.decode(text))
         other = recheck(history, specified.model, initial=msgspec.json.decode(text), shrink=True)
-    except (TypeError, ValueError, CheckerError):  # the model cannot begin with this value
+    except TypeError, ValueError, CheckerError:  # the model cannot begin with this value
         return None
     if not isinstance(other, NotLinearizable):
         return None
@@ -203,7 +203,7 @@ def _review_initial(
         text = msgspec.json.encode(early.value).decode()
         is_expressible = token(msgspec.json.decode(text)) == token(early.value)
         other = check_from(early.value)
-    except (TypeError, ValueError, CheckerError):  # the model cannot begin with this value
+    except TypeError, ValueError, CheckerError:  # the model cannot begin with this value
         return Review()
     flag, guarantee = f"--initial {shlex.quote(text)}", specified.consistency
     operation = early.operation

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from inspect import cleandoc
 from pathlib import Path
-from typing import Any, Final, Literal, TypeVar, get_args, get_origin
+from typing import Any, Final, Literal, get_args, get_origin
 
 import click
 from click.core import ParameterSource
@@ -23,8 +23,6 @@ from gong.harness.planning.options import (
     flags_of,
     partial_options,
 )
-
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 _FIRST: Final = (
     *("system", "workload", "faults", "nodes", "clients", "time_limit_s", "seed"),
@@ -90,10 +88,10 @@ class SectionedCommand(click.Command):
                 formatter.write_dl(sections[title])
 
 
-def run_options(*names: str) -> Callable[[_Function], _Function]:
+def run_options[Function: Callable[..., Any]](*names: str) -> Callable[[Function], Function]:
     """Give a command these options of a run. Use `given_in` to read them."""
 
-    def decorate(command: _Function) -> _Function:
+    def decorate(command: Function) -> Function:
         for name in reversed(names):
             command = _option(name)(command)
         return command
@@ -124,7 +122,7 @@ def given_by(arguments: Sequence[str]) -> PartialOptions:
         raise InputError(error.format_message()) from error
 
 
-def _option(name: str) -> Callable[[_Function], _Function]:
+def _option[Function: Callable[..., Any]](name: str) -> Callable[[Function], Function]:
     declared, kind = OPTIONS[name], TYPES[name]
     if type(None) in get_args(kind):
         kind = get_args(kind)[0]

@@ -4,20 +4,16 @@ from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 import click
 
 from gong.extras import install_command
 from gong.harness.errors import InputError
-
-if TYPE_CHECKING:
-    from gong.harness.workers.dask.workers import Workers
-
-_Command = TypeVar("_Command", bound=Callable[..., Any])
+lazy from gong.harness.workers.dask.workers import Workers
 
 
-def scheduler_options(command: _Command) -> _Command:
+def scheduler_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the parameters `scheduler` and `send` to a command."""
     command = click.option(
         "--send",
@@ -54,7 +50,7 @@ def portable_name(name: str) -> str:
 
 def connect(
     address: str, names: Iterable[str], send: Iterable[Path]
-) -> "AbstractContextManager[Workers]":
+) -> AbstractContextManager[Workers]:
     """Connect to the workers, with the code of the named systems, models or protocols."""
     if find_spec("distributed") is None:
         raise InputError(f"--scheduler needs Dask: {install_command('dask')}")

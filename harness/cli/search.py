@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 from math import inf
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 import msgspec
@@ -37,14 +37,12 @@ from gong.harness.workers.local import reusing_workers, runs_being_checked
 from gong.harness.workers.on_cluster import names_in, portable_job
 from gong.harness.workers.placement import place_runs
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
-
 _ONLY_FOR_A_SEARCH: Final = ("cpu", "jobs", "scheduler", "failures", "record", "keep_going")
 _NOT_FOR_A_SEARCH: Final = ("keep", "conformance", "test_count")
 _OF_THE_PLAN: Final = ("faults", "fault_interval_s", "overlap")
 
 
-def search_options(command: _Command) -> _Command:
+def search_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add `--search`, and the options that say where its runs are performed."""
     command = click.option(
         "--keep-going",

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, fields, replace
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import click
 
@@ -12,8 +12,6 @@ from gong.harness.timeline.answers import ANSWERS
 from gong.harness.timeline.faults import PAIRS
 from gong.harness.timeline.units import UNITS, in_nanoseconds
 from gong.history import History
-
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,7 +58,7 @@ def _pairs(
     return tuple(pairs)
 
 
-def timeline_options(command: _Command) -> _Command:
+def timeline_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options whose values are the fields of `Declarations`."""
     options = (
         click.option(

@@ -257,7 +257,7 @@ def _parse(line: bytes, source: Assertion) -> Iterator[Assertion]:
             event, end = decoder.raw_decode(text)
             if _ASSERTION in msgspec.convert(event, dict[str, Any]):
                 yield _convert(msgspec.convert(event[_ASSERTION], _Reported), source)
-        except (ValueError, RecursionError, msgspec.ValidationError):
+        except ValueError, RecursionError, msgspec.ValidationError:
             following = _EVENT.search(text, 1)
             end = following.start() if following else len(text)
             if line.endswith(b"\n"):  # otherwise the server is still writing, or was killed

@@ -10,7 +10,7 @@ from functools import cache, partial
 from inspect import isawaitable, iscoroutinefunction
 from itertools import count
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import outcome
 import trio
@@ -18,8 +18,6 @@ import trio
 from gong.harness.cluster.async_library import needs_asyncio, uses_asyncio
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.terms import terms_of
-
-T = TypeVar("T")
 
 _LOOP_THREAD: Final = "gong's asyncio loop"
 _RECORDS_MAX: Final = 1_000
@@ -56,7 +54,7 @@ async def ask_with(
         await ask(method, _Proxy(subject, calls), *arguments)
 
 
-async def on_loop(owner: object, call: Callable[[], Awaitable[T]], method: object = None) -> T:
+async def on_loop[T](owner: object, call: Callable[[], Awaitable[T]], method: object = None) -> T:
     """Await `call()` on the event loop of an adapter or a fault. Cancellation is passed on."""
 
     async def awaited() -> outcome.Outcome[T]:
@@ -79,7 +77,7 @@ async def on_loop(owner: object, call: Callable[[], Awaitable[T]], method: objec
         raise
 
 
-async def result_of(future: "Future[T]") -> T:
+async def result_of[T](future: Future[T]) -> T:
     """Wait for a future that another thread completes, and cancel it if the wait is cancelled."""
     token, is_done = trio.lowlevel.current_trio_token(), trio.Event()
 
@@ -163,7 +161,7 @@ class _CallsOnTrio:
             scope.cancel()
 
 
-async def _in_new_thread(run: Callable[[], T]) -> T:
+async def _in_new_thread[T](run: Callable[[], T]) -> T:
     """Like `asyncio.to_thread`, whose threads may have been used up by hanging clients."""
     executor = ThreadPoolExecutor(1)
     try:

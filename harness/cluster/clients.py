@@ -109,7 +109,7 @@ class Client:
         self.threads: Final = trio.CapacityLimiter(HUNG_MAX)
         self._session: Session | None = None
 
-    def with_recorder(self, recorder: Recorder) -> "Client":
+    def with_recorder(self, recorder: Recorder) -> Client:
         """Return a new client of the same node whose operations go to another recorder."""
         return Client(
             self.system,
@@ -198,7 +198,7 @@ async def closing_all(clients: Iterable[Client]) -> AsyncIterator[None]:
 def _takes(method: Callable[..., object], arguments: tuple[object, ...]) -> bool:
     try:
         signature_of(method).bind(*arguments)
-    except (TypeError, ValueError):  # ValueError: it has no signature
+    except TypeError, ValueError:  # ValueError: it has no signature
         return False
     return True
 

@@ -20,7 +20,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -44,7 +44,7 @@ from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.virtual.supervised import is_sandboxed
 from gong.node.runtime.nursery import bare_errors
 
-OnRefusal: TypeAlias = Callable[[int | None, str], None]
+type OnRefusal = Callable[[int | None, str], None]
 """Is called with the node, unless it is a migration, and a message. The call has not returned yet."""
 
 ANYWHERE: Final = "*"

@@ -11,15 +11,12 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from gong.harness.cluster.interface import Node, System
 from gong.harness.errors import InputError
-
-if TYPE_CHECKING:
-    from gong.harness.containers.images import Image
-    from gong.harness.containers.nodes import NodeContainers
-
+lazy from gong.harness.containers.images import Image
+lazy from gong.harness.containers.nodes import NodeContainers
 
 OUTPUT: Final = Path("/.gong/output")
 """Where a container writes its assertions. It is the only part of the run's logs that it sees."""
@@ -46,7 +43,7 @@ class ContainerImage:
         """Return the name of the image that has a version of the server."""
         return self.name.replace(_VERSION, version)
 
-    def find(self, versions: Sequence[str]) -> "dict[str, Image]":
+    def find(self, versions: Sequence[str]) -> dict[str, Image]:
         """Return the images of all versions, by their names. Raises InputError."""
         from gong.harness.containers.images import Wanted, find_images, source_of
 
@@ -66,8 +63,8 @@ def image_of(system: System) -> ContainerImage | None:
 
 
 def open_containers(
-    system: System, images: "Mapping[str, Image]", nodes: Sequence[Node], run: Path
-) -> "AbstractContextManager[NodeContainers | None]":
+    system: System, images: Mapping[str, Image], nodes: Sequence[Node], run: Path
+) -> AbstractContextManager[NodeContainers | None]:
     """Mount the files of each node, if the adapter has an image. Raises StartError."""
     if (declared := image_of(system)) is None:
         return nullcontext()

@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, TypeAlias
+from typing import Final
 
 from xxhash import xxh3_64_hexdigest
 
@@ -21,7 +21,7 @@ from gong.harness.errors import StartError
 from gong.harness.files import archives
 from gong.harness.user_code import with_place
 
-Command: TypeAlias = tuple[str, ...]
+type Command = tuple[str, ...]
 
 _PREFIX: Final = "initial-data-"
 _VARIABLES: Final = (

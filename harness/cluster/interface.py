@@ -22,7 +22,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from random import Random
-from typing import Any, ClassVar, Final, Literal, TypeAlias
+from typing import Any, ClassVar, Final, Literal
 
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.node_log import NodeLog
@@ -91,7 +91,7 @@ class Term:
             raise TypeError(f"a term must be an integer, not {type(self.number).__name__}")
 
 
-Leads: TypeAlias = bool | Term | Collection[str | int | Term]
+type Leads = bool | Term | Collection[str | int | Term]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -110,9 +110,9 @@ class Node:
     kept when the node is killed."""
     ports: Callable[[str], int] = field(repr=False)
     """Allocates a free port for each name, and returns the same port for the same name."""
-    links: "Callable[[Node, Node, str], str]" = field(repr=False)
+    links: Callable[[Node, Node, str], str] = field(repr=False)
     """Returns the address at which the first node reaches a named port of the second."""
-    group: "Callable[[], Sequence[Node]]" = field(repr=False)
+    group: Callable[[], Sequence[Node]] = field(repr=False)
     name: str = ""
     """The name that histories, reports and the log file use for this node: `n1`, `n2`, …"""
     run_id: str = "gong0"
@@ -128,12 +128,12 @@ class Node:
             object.__setattr__(self, "name", f"n{self.number}")
 
     @property
-    def all(self) -> "tuple[Node, ...]":
+    def all(self) -> tuple[Node, ...]:
         """All nodes of the cluster, including this one."""
         return tuple(self.group())
 
     @property
-    def others(self) -> "tuple[Node, ...]":
+    def others(self) -> tuple[Node, ...]:
         """All nodes of the cluster except this one."""
         return tuple(node for node in self.group() if node.number != self.number)
 
@@ -158,7 +158,7 @@ class Node:
             return ""
         return found.string if whole_line else found[0]
 
-    def last_to_log(self, pattern: str) -> "Node":
+    def last_to_log(self, pattern: str) -> Node:
         """Return the member of `all` that has logged a match most recently, or this node if none has.
 
         That server may have ended since. The order of matches between two calls is only an estimate.
@@ -176,14 +176,14 @@ class Node:
         """Return the `host:port` on which the server must listen."""
         return f"{self.host}:{self.port(name)}"
 
-    def way_to(self, other: "Node", name: str = MAIN) -> str:
+    def way_to(self, other: Node, name: str = MAIN) -> str:
         """Return the `host:port` that this node must use to reach a port of `other`.
 
         Connections to this address pass over a link that network faults can affect.
         """
         return self.links(self, other, name)
 
-    def find(self, address: str) -> "Node | None":
+    def find(self, address: str) -> Node | None:
         """Return the member of `all` behind a `host:port` or a URL that a server has named, or None.
 
         Under network faults, a client reaches a node at another address than the server's own.

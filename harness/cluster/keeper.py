@@ -64,7 +64,7 @@ def _children_by_parent() -> dict[int, list[tuple[int, str]]]:
         if name.isdigit():
             try:
                 fields = _read(f"/proc/{name}/stat").rpartition(b") ")[2].decode().split()
-            except (FileNotFoundError, ProcessLookupError):
+            except FileNotFoundError, ProcessLookupError:
                 continue
             state, parent, threads = fields[0], fields[1], fields[17]
             if state not in ("Z", "X") or int(threads) > 1:

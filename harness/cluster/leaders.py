@@ -11,14 +11,14 @@ that has led another shard all along, or that has merely failed to answer once, 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from gong.harness.cluster.interface import Term
 from gong.harness.timeline.bands import NUMBERED_SHARD
 
-Led: TypeAlias = Collection[str]
+type Led = Collection[str]
 """The shards that a node claims to lead."""
-Claims: TypeAlias = Mapping[str, Term | None]
+type Claims = Mapping[str, Term | None]
 """Those shards, each with the node's term if the adapter has given one."""
 _UNNAMED: Final = ""
 

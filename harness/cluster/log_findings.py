@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.cluster.crash_signs import (
     SANITIZER,
@@ -20,9 +20,9 @@ from gong.harness.cluster.crash_signs import (
 from gong.harness.cluster.log_excerpt import WIDTH_MAX, plain_text
 from gong.harness.formatting.plurals import times
 
-Excuse: TypeAlias = Callable[[Path, int, Sign], str | None]
+type Excuse = Callable[[Path, int, Sign], str | None]
 """Returns the fault that allowed a server to write a sign at this byte of its log, if any."""
-Counts: TypeAlias = Callable[[Path, int, str], bool]
+type Counts = Callable[[Path, int, str], bool]
 """Returns whether a dead thread or a crash counts, given the offset and the text of its report in this log."""
 
 OF_COMMANDS: Final = ".commands.log"

@@ -17,7 +17,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -66,14 +66,9 @@ from gong.harness.errors import NeverHealthy, StartError
 from gong.harness.user_code import raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
-
-if TYPE_CHECKING:
-    from gong.harness.containers.images import Image
-    from gong.harness.containers.instance import Instance
-    from gong.harness.containers.nodes import NodeContainers
-
-
-_T = TypeVar("_T")
+lazy from gong.harness.containers.images import Image
+lazy from gong.harness.containers.instance import Instance
+lazy from gong.harness.containers.nodes import NodeContainers
 
 _SHARDING: Final = ("shard_of", "replicated_shards")
 _ANSWER_TIMEOUT_S: Final = 3.0
@@ -274,7 +269,7 @@ class SystemCluster(Supervisor):
             launch, project, logged=server.last_words(), status=server.exit_status()
         )
 
-    def _container(self, node: int) -> "Instance | None":
+    def _container(self, node: int) -> Instance | None:
         server = self._members[node].server
         return server.container if isinstance(server, LocalServer) else None
 
@@ -558,12 +553,12 @@ class SystemCluster(Supervisor):
         there, here = (node.host, node.port()), (seen.host, seen.port())
         return there == here or not listens(*there) or listens(*here)
 
-    async def _probe(
+    async def _probe[T](
         self,
         question: Callable[[Node], Any],
         node: int,
-        interpret: Callable[[object], _T] = bool,  # type: ignore[assignment]
-    ) -> _T | None:
+        interpret: Callable[[object], T] = bool,  # type: ignore[assignment]
+    ) -> T | None:
         """Call `is_healthy` or `leads`. Return None after a timeout or an error."""
         with trio.move_on_after(_ANSWER_TIMEOUT_S):
             try:
@@ -726,7 +721,7 @@ async def open_system(
     random: Random,
     network: Network | None = None,
     names: Sequence[str] | None = None,
-    images: Mapping[str, "Image"] = {},
+    images: Mapping[str, Image] = {},
 ) -> AsyncIterator[SystemCluster]:
     """Create a cluster whose `data` and `logs` are under `directory`, without starting it.
 
@@ -774,11 +769,11 @@ async def open_system(
                 initial_data.remove_archives(directory)
 
 
-async def _ask_each(
-    nodes: Sequence[int], question: Callable[[int], Awaitable[_T]]
-) -> dict[int, _T]:
+async def _ask_each[T](
+    nodes: Sequence[int], question: Callable[[int], Awaitable[T]]
+) -> dict[int, T]:
     """Ask the nodes concurrently, and return their answers in the order of the nodes."""
-    found: dict[int, _T] = {}
+    found: dict[int, T] = {}
 
     async def look(number: int) -> None:
         found[number] = await question(number)

@@ -7,7 +7,7 @@ after the other. A single poll therefore proves nothing, and only claims that la
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.cluster.interface import Term
 from gong.harness.cluster.leaders import Claims
@@ -15,7 +15,7 @@ from gong.harness.cluster.leaders import Claims
 LASTING_S: Final = 1.0
 """A deposed leader hears of its successor well within this time, unless a fault is in the way."""
 
-_Lead: TypeAlias = tuple[str, int | None]
+type _Lead = tuple[str, int | None]
 """A shard and a term, or None for the whole time before the first fault."""
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from itertools import permutations
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import CLIENTS
@@ -17,7 +17,7 @@ CLIENTS_ROLE: Final = "clients"
 """The name of gong's own clients as the caller of a link."""
 _REPLICA: Final = "node"
 
-Link: TypeAlias = tuple[int, int]
+type Link = tuple[int, int]
 """A node that opens connections, which may be `CLIENTS`, and the node that accepts them."""
 
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from inspect import ismethod
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import trio
 
@@ -137,10 +137,10 @@ class Launch:
     streams: tuple[int, ...] = ()
     """The descriptors for the standard input and output, which the launch closes."""
     shutdown: Shutdown = field(default_factory=Shutdown)
-    container: "Instance | None" = None
+    container: Instance | None = None
 
 
-def container_of(system: System, node: Node) -> "Instance | None":
+def container_of(system: System, node: Node) -> Instance | None:
     """Return the container in which a system runs the node's command, if any."""
     # Users' adapters own all names without the prefix.
     declared = getattr(type(system), "_gong_container", None)
@@ -148,7 +148,7 @@ def container_of(system: System, node: Node) -> "Instance | None":
     return container
 
 
-OnEnvironment: TypeAlias = Callable[[Mapping[str, str]], object]
+type OnEnvironment = Callable[[Mapping[str, str]], object]
 
 
 async def environment_of(system: System, node: Node) -> dict[str, str]:
@@ -163,7 +163,7 @@ async def launch_of(
     *,
     is_first: bool,
     joins: bool = False,
-    containers: "NodeContainers | None" = None,
+    containers: NodeContainers | None = None,
     on_environment: OnEnvironment = lambda _: None,
 ) -> Launch:
     """Ask the adapter how to start the node's server; raises StartError."""
@@ -204,7 +204,7 @@ def under_keeper(
     log: Path,
     *,
     streams: tuple[int, ...] = (),
-    container: "Instance | None" = None,
+    container: Instance | None = None,
 ) -> tuple[list[str], dict[str, str]]:
     """Return the words and the environment of a keeper that runs a command. Raises StartError."""
     program, *arguments = keeper.command_for(str(log), streams, *command)
@@ -228,7 +228,7 @@ def run_once(
     variables: Mapping[str, str],
     log: Path,
     *,
-    container: "Instance | None" = None,
+    container: Instance | None = None,
     timeout_s: float,
 ) -> bool:
     """Run a command under a keeper, and return whether it ended in time. Raises StartError."""
@@ -442,7 +442,7 @@ class LocalServer:
             self._keeper = None
 
 
-def environment_in(container: "Instance | None") -> dict[str, str]:
+def environment_in(container: Instance | None) -> dict[str, str]:
     """Return the variables that a command has unless its own override them."""
     if container is None:
         return inherited_environment()

@@ -11,7 +11,7 @@ from concurrent.futures import Future
 from functools import partial
 from inspect import getattr_static, isawaitable, iscoroutinefunction
 from queue import SimpleQueue
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -21,8 +21,6 @@ from gong.harness.cluster.interface import Node, System
 from gong.harness.user_code import with_place
 from gong.harness.virtual.client_stalls import client_thread, release_threads
 from gong.harness.virtual.usage import as_client
-
-T = TypeVar("T")
 
 CLOSE_TIMEOUT_S: Final = 1.0
 _ABSENT: Final = object()
@@ -140,16 +138,16 @@ class Session:
         run = self.on_loop if iscoroutinefunction(method) else self.in_thread
         return await run(partial(method, *arguments, **named))
 
-    async def on_loop(self, call: Callable[[], Awaitable[T]]) -> T:
+    async def on_loop[T](self, call: Callable[[], Awaitable[T]]) -> T:
         """Await `call()` on the adapter's event loop."""
         self._is_on_loop = True
         return await as_client(on_loop(self.system, call))
 
-    async def in_thread(self, call: Callable[[], T]) -> T:
+    async def in_thread[T](self, call: Callable[[], T]) -> T:
         """Run `call` on the session's thread. If this is cancelled, a running call goes on."""
         return await result_of(self.submit(call))
 
-    def submit(self, call: Callable[[], T]) -> "Future[T]":
+    def submit[T](self, call: Callable[[], T]) -> Future[T]:
         """Queue a call for the session's thread. This must be called from Trio."""
         future: Future[T] = Future()
 
@@ -217,7 +215,7 @@ def _close_of(made: object) -> Callable[[], Any] | None:
 
 
 async def _serve(
-    jobs: "SimpleQueue[Callable[[], None] | None]", threads: trio.CapacityLimiter
+    jobs: SimpleQueue[Callable[[], None] | None], threads: trio.CapacityLimiter
 ) -> None:
     """Run the jobs on one thread, until None arrives or the Trio run ends."""
 

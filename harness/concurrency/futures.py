@@ -11,9 +11,7 @@ from collections.abc import Collection, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import contextmanager
 from threading import current_thread, main_thread  # noqa: TID251 - executors run without Trio
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 _LOOKS_EVERY_S: Final = 0.1
 """The longest time for which Ctrl-C is deferred."""
@@ -26,7 +24,7 @@ def processors() -> int:
     return os.cpu_count() or 1
 
 
-def first_done(futures: Collection[Future[T]]) -> set[Future[T]]:
+def first_done[T](futures: Collection[Future[T]]) -> set[Future[T]]:
     """Wait until at least one future is done, and return those that are."""
     while True:
         with uninterrupted():
@@ -35,7 +33,7 @@ def first_done(futures: Collection[Future[T]]) -> set[Future[T]]:
             return done
 
 
-def result_of(future: Future[T]) -> T:
+def result_of[T](future: Future[T]) -> T:
     """Wait for the future, and return its result or raise its exception."""
     first_done([future])
     return future.result()

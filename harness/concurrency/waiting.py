@@ -11,11 +11,11 @@ other state must call it where that state changes. For a deadline, use a cancel 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
-Condition: TypeAlias = Callable[[], object]
+type Condition = Callable[[], object]
 """A cheap test of state in memory, without side effects."""
 
 

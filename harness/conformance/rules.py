@@ -13,7 +13,7 @@ from itertools import count
 from pathlib import Path
 from random import Random
 from types import MappingProxyType
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 import trio
 
@@ -88,7 +88,7 @@ class Examination:
         self._kept: dict[str, str] = {}
         """The acknowledged value of each key that was written."""
 
-    async def examine(self, rules: "Mapping[str, Rule]") -> Sequence[Finding]:
+    async def examine(self, rules: Mapping[str, Rule]) -> Sequence[Finding]:
         """Check the rules in order, and skip the remaining rules once nodes fail to start."""
         findings: list[Finding] = []
         broken = ""
@@ -113,7 +113,7 @@ class Examination:
     def _bugs(self) -> list[str]:
         return [*self._cluster.defects, *self._cluster.hook_errors]
 
-    async def _try(self, method: "Rule") -> tuple[str, str | None]:
+    async def _try(self, method: Rule) -> tuple[str, str | None]:
         try:
             with bare_errors(Wrong):
                 await method(self)
@@ -576,7 +576,7 @@ class _ForClientsOnly:
         return getattr(self._network, name)
 
 
-Rule: TypeAlias = Callable[[Examination], Awaitable[None]]
+type Rule = Callable[[Examination], Awaitable[None]]
 
 RULES: Final[dict[str, Rule]] = {
     "the system starts": Examination.start,

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from gong.harness.containers.images import Account, HealthCheck, Image
 
@@ -50,7 +50,7 @@ class File:
     is_secret: bool = False
 
 
-Mount: TypeAlias = Bind | Volume | Tmpfs | File
+type Mount = Bind | Volume | Tmpfs | File
 
 
 class Copy(NamedTuple):

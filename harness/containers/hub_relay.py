@@ -15,7 +15,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from ipaddress import IPv4Address
 from random import Random
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import trio
 
@@ -32,7 +32,6 @@ from gong.harness.cluster.network.switch import refusal_of
 from gong.harness.cluster.network.threads import on_trio
 from gong.harness.virtual import supervisor
 
-_T = TypeVar("_T")
 _Address = tuple[str, int]
 
 _IPV4: Final = 0x800
@@ -306,6 +305,6 @@ class HubProxies(AddressedProxies):
         return stream
 
 
-def _note(noted: list[_T], entry: _T) -> None:
+def _note[T](noted: list[T], entry: T) -> None:
     if len(noted) < _NOTED_MAX and entry not in noted:
         noted.append(entry)

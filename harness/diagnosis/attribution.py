@@ -9,12 +9,10 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from math import inf
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.harness.cluster.calls.journal import CLIENT, Exchange
 from gong.history import History, Operation, Outcome
-
-_T = TypeVar("_T")
 
 SUBJECTS_MAX: Final = 3
 _SHARING_MAX: Final = 5
@@ -134,18 +132,18 @@ def pattern_for(ids: Iterable[str]) -> re.Pattern[str]:
     return re.compile(rf"{before}(?:{either})(?![A-Za-z\d]|[.:-]\d|/[A-Z][a-z]{{2}}/)")
 
 
-def mentioning(
-    texts: Iterable[tuple[_T, Hashable, int, str]],
+def mentioning[T](
+    texts: Iterable[tuple[T, Hashable, int, str]],
     pattern: re.Pattern[str],
     since: float,
     routine: Collection[Hashable] = (),
-) -> Iterator[_T]:
+) -> Iterator[T]:
     """Yield the items whose text mentions an ID after `since`. Each also has a kind and a time.
 
     A number may equal a constant, as in `LIMIT 50`. It is one if all texts of a kind have it, and
     one of them is older than the request, or the kind is `routine` for other requests.
     """
-    kinds = defaultdict[Hashable, list[tuple[_T, int, int]]](list)
+    kinds = defaultdict[Hashable, list[tuple[T, int, int]]](list)
     for item, kind, time, text in texts:
         bare = _UUID.sub(lambda found: found[0] if found[0][:8] in pattern.pattern else "", text)
         kinds[kind].append((item, time, len(pattern.findall(bare))))

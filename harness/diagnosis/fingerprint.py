@@ -5,14 +5,14 @@ a part differs that is known for both. Always compare with the original failure:
 could lead from one bug to another through a failure of which little is known.
 """
 
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.checker.known.declarations import MISSED_WRITE
 
-Place: TypeAlias = Literal[
+type Place = Literal[
     "", "follower", "restarted follower", "deposed leader", "new leader", "settled leader"
 ]
 
@@ -41,7 +41,7 @@ class Fingerprint(NamedTuple):
     subject: str = ""
     signature: Signature = Signature()
 
-    def matches(self, other: "Fingerprint") -> bool:
+    def matches(self, other: Fingerprint) -> bool:
         """Return whether one bug may explain both failures."""
         own, others = self.signature, other.signature
         anomalies = {self.anomaly, other.anomaly}
@@ -68,7 +68,7 @@ class Fingerprint(NamedTuple):
             return "lost"
         return "found" if self.signature.reappears else ""
 
-    def completed_by(self, other: "Fingerprint") -> "Fingerprint":
+    def completed_by(self, other: Fingerprint) -> Fingerprint:
         """Add what only a matching fingerprint knows."""
         own, others = self.signature, other.signature
         signature = replace(
@@ -81,7 +81,7 @@ class Fingerprint(NamedTuple):
         anomaly = other.anomaly if other.fate and not self.fate else self.anomaly
         return Fingerprint(anomaly, self.subject or other.subject, signature)
 
-    def is_kept_by(self, smaller: "Fingerprint") -> bool:
+    def is_kept_by(self, smaller: Fingerprint) -> bool:
         """Return whether a shrunk run shows this failure.
 
         A lost write must still be proved lost, or another bug's stale read could take its place. The
@@ -90,7 +90,7 @@ class Fingerprint(NamedTuple):
         is_as_bad = self.fate != "lost" or smaller.fate == "lost"
         return is_as_bad and self.matches(smaller.shaped_like(self))
 
-    def shaped_like(self, original: "Fingerprint") -> "Fingerprint":
+    def shaped_like(self, original: Fingerprint) -> Fingerprint:
         """Return the fingerprint of a shrunk run. Its few requests cannot show the shape."""
         return self._replace(signature=replace(self.signature, shape=original.signature.shape))
 

@@ -64,7 +64,7 @@ class Row:
     text: str
     tag: str = ""
     """The letter of its request, if there are several and gong can tell."""
-    reply: "Row | None" = None
+    reply: Row | None = None
     mark: str = ""
     """What makes a call a part of the evidence, such as "again"."""
     rank: _Rank = _Rank.CALL

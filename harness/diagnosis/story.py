@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from math import inf, log2
 from pathlib import Path
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -49,7 +49,7 @@ _NUMBER: Final = re.compile(r"\b[0-9a-f]*\d[0-9a-f]*\b|\d+")
 _Noun = Literal["operation", "fault", "message", "log line"]
 
 
-Story: TypeAlias = Sequence[LogRow]
+type Story = Sequence[LogRow]
 
 
 @dataclass(slots=True, kw_only=True, eq=False)

@@ -4,7 +4,6 @@ import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from copy import copy
 from random import Random
-from typing import TypeAlias
 
 from gong.harness.errors import InputError
 from gong.harness.faults.control import ClusterControl
@@ -52,11 +51,11 @@ class Fault(Traits):
         """Undo the fault. gong then restores the links, and resumes and restarts the nodes."""
 
     @classmethod
-    def without(cls, kind: str) -> "Kind | None":
+    def without(cls, kind: str) -> Kind | None:
         """Return the fault that replaces this one if `--faults` leaves that other kind out."""
 
     @classmethod
-    def at_event(cls, source: str, text: str) -> "Kind":
+    def at_event(cls, source: str, text: str) -> Kind:
         """Return what `gong.When` injects instead of a fault that `chooses_moment`.
 
         That fault must wait for the event by itself. Raises InputError if there is none.
@@ -64,10 +63,10 @@ class Fault(Traits):
         raise InputError(f"{cls.name} chooses its own moment, so it cannot wait for an event")
 
 
-Kind: TypeAlias = Fault | type[Fault]
+type Kind = Fault | type[Fault]
 """A kind of fault. If it is a class, each injection gets a new instance."""
-Action: TypeAlias = Kind | Callable[..., Awaitable[None]]
-Actions: TypeAlias = Mapping[str, Action]
+type Action = Kind | Callable[..., Awaitable[None]]
+type Actions = Mapping[str, Action]
 
 
 class Strategy(Fault):

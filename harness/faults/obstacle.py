@@ -18,11 +18,11 @@ class Obstacle(str):  # noqa: SLOT000 - it has attributes
         return self
 
     @classmethod
-    def of(cls, reason: str) -> "Obstacle":
+    def of(cls, reason: str) -> Obstacle:
         """Accept the plain string of a user's fault."""
         return reason if isinstance(reason, Obstacle) else cls(reason)
 
-    def after(self, words: str) -> "Obstacle":
+    def after(self, words: str) -> Obstacle:
         """Return the same obstacle, with these words before its text."""
         return Obstacle(words + self, needs_time=self.needs_time, place=self.place)
 

@@ -4,13 +4,13 @@ A step is a moment, an action, a target and a length. A plan is a list of steps.
 is a strategy, the run adds to it the steps that the strategy has proposed.
 """
 
-from typing import Annotated, Any, Final, Literal, TypeAlias, get_args
+from typing import Annotated, Any, Final, Literal, get_args
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import replace
 
-Seconds: TypeAlias = Annotated[float, Meta(ge=0)]
-Aim: TypeAlias = (
+type Seconds = Annotated[float, Meta(ge=0)]
+type Aim = (
     Annotated[int, Meta(ge=1)] | Literal["leader", "leader-or-any", "follower", "others"] | None
 )
 """The target of a fault. It is the number of a node, "leader" for the node that leads at the time,
@@ -21,7 +21,7 @@ WAIT_S: Final = 10.0
 REPLAY_WAIT_S: Final = 20.0
 """A stored point may take longer to come up, once the faults before it have been removed."""
 CALL_FAULT_MAX_S: Final = 7200.0
-Action: TypeAlias = Literal[
+Action = Literal[
     "lose-response",
     "kill-caller",
     "pause-caller",
@@ -35,7 +35,7 @@ Action: TypeAlias = Literal[
 ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
 LOSING: Final[tuple[Action, ...]] = ("lose-response", "kill-caller", "http-504", "cut-response")
 """The actions that keep a response from its caller. They lose nothing at a poll that found no work."""
-Source: TypeAlias = Literal[
+Source = Literal[
     "log", "leader", "sent", "received", "election", "role", "file", "request", "response"
 ]
 
@@ -171,12 +171,12 @@ class PlannedFault(Step, frozen=True, kw_only=True, omit_defaults=False):
         chosen = [s.at for s in self.steps or () if s.at and s.at.holds_node and s.at.point]
         return (self.call,) if self.call else self.crashes or tuple(chosen)
 
-    def fixed(self) -> "PlannedFault":
+    def fixed(self) -> PlannedFault:
         """Return the fault with times that a run does not adapt to the system, or a single trial."""
         fault = replace(self, awaits_failover=False, awaits_recovery=UNSET, ends_early=UNSET)
         return replace(fault, trial="once") if self.trial else fault
 
-    def at_first_call(self) -> "PlannedFault":
+    def at_first_call(self) -> PlannedFault:
         """Return the fault without the recorded time for which it lets matching calls pass."""
         if not (self.steps and self.steps[0].at in self.points):
             return self
@@ -188,7 +188,7 @@ class PlannedFault(Step, frozen=True, kw_only=True, omit_defaults=False):
         return round(self.start_s + self.length_s, 3)
 
 
-Plan: TypeAlias = tuple[PlannedFault, ...]
+type Plan = tuple[PlannedFault, ...]
 """Faults in the order of their starts. They may overlap."""
 
 

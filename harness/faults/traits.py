@@ -2,11 +2,11 @@
 
 from collections.abc import Mapping
 from enum import Enum, auto
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from gong.harness.cluster.network.interface import Ability
 
-Family: TypeAlias = Literal["", "crash", "pause", "partition", "network", "disk", "clock"]
+Family = Literal["", "crash", "pause", "partition", "network", "disk", "clock"]
 
 
 class Need(Enum):
@@ -47,8 +47,8 @@ class Need(Enum):
     """The clients are those of an adapter, so gong can stall them."""
 
 
-Needs: TypeAlias = tuple[Need | Ability, ...]
-Lacks: TypeAlias = Mapping[Need | Ability, str]
+type Needs = tuple[Need | Ability, ...]
+type Lacks = Mapping[Need | Ability, str]
 """The needs that a run cannot meet, each with the reason."""
 
 

@@ -167,7 +167,7 @@ def heading_of(body: msgspec.Raw) -> Heading:
     """Return the heading of a body, which is empty if the body has none."""
     try:
         return _decode_heading(body)
-    except (msgspec.ValidationError, UnicodeDecodeError):
+    except msgspec.ValidationError, UnicodeDecodeError:
         return Heading()  # nodes may send each other bodies of any form
 
 

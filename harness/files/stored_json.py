@@ -2,7 +2,7 @@
 
 import stat
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -14,10 +14,8 @@ DELIMITERS_MAX: Final = 3_000_000
 """A decoded value can need 30 times the memory of its text, so a limit on bytes is not enough."""
 _PROBLEM_MAX: Final = 300
 
-_T = TypeVar("_T")
 
-
-def read_json(path: Path, kind: type[_T], *, expected: str) -> _T:
+def read_json[T](path: Path, kind: type[T], *, expected: str) -> T:
     """Decode a file as `kind`. Raises InputError, which names the file and what was `expected`."""
 
     def refusal(problem: object) -> InputError:
@@ -43,7 +41,7 @@ def read_json(path: Path, kind: type[_T], *, expected: str) -> _T:
         raise refusal(str(error)[:_PROBLEM_MAX]) from error
 
 
-def converted(content: object, kind: type[_T], *, path: Path, expected: str) -> _T:
+def converted[T](content: object, kind: type[T], *, path: Path, expected: str) -> T:
     """Convert the JSON values from a file to `kind`. Raises InputError, as `read_json` does."""
     try:
         return msgspec.convert(content, kind, dec_hook=_constructed)

@@ -6,11 +6,11 @@ no file. A value of the wrong type is left as it is, for the caller's validation
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from gong.harness.files.stored_json import read_json
 
-Json: TypeAlias = dict[str, Any]
+Json = dict[str, Any]
 
 EXPECTED: Final = "a run directory as gong writes it"
 """What the error about a damaged file says was expected."""

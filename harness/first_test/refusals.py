@@ -143,12 +143,12 @@ class _Round:
         """The first is the put."""
 
     @classmethod
-    async def prepare(cls, probe: Probe, writer: Node, to_read: Exchange) -> "_Round":
+    async def prepare(cls, probe: Probe, writer: Node, to_read: Exchange) -> _Round:
         """Write the keys to change, while the cluster still serves."""
         requests = filter(None, (probe.requests.delete, probe.requests.cas))
         return cls(probe, [to_read, *[await probe.put(writer, new_key()) for _ in requests]])
 
-    async def send(self, node: Node) -> "_Round":
+    async def send(self, node: Node) -> _Round:
         """Send the requests together, because each may take until its timeout."""
         probe, stored = self._probe, ((each.key, each.value) for each in self._stored)
         calls: list[Callable[[], Awaitable[Exchange]]] = [

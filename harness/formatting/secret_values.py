@@ -12,14 +12,14 @@ from base64 import b64encode
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 from urllib.parse import quote, quote_plus, unquote
 
 from gong.harness.errors import InputError
 
-Variable: TypeAlias = tuple[str, str]
+type Variable = tuple[str, str]
 """A name and a value."""
-Mask: TypeAlias = Callable[[bytes], bytes]
+type Mask = Callable[[bytes], bytes]
 
 _LENGTH_MIN: Final = 6
 _RANDOM_LENGTH_MIN: Final = 16

@@ -27,7 +27,7 @@ def value_text(value: object) -> str:
 
     try:
         words = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         words = canonical_text(value)
     return _shown(words)
 

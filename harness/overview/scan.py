@@ -4,7 +4,7 @@ import os
 import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from msgspec import Struct
@@ -24,8 +24,6 @@ _RUN_NAME: Final = re.compile(r"(?!suite-|search-).+-\d{8}T\d{6}Z-\d+(-\d+)?")
 _SHRINK_NAME: Final = re.compile(r"shrink-\d{8}T\d{6}Z-\w+")
 _LINKED: Final = {"report.html": "report", "history.jsonl": "history", "result.json": "result"}
 SEARCH_FILES: Final = {PAGE_FILE: "page", RECORD_FILE: "record"}
-
-_T = TypeVar("_T")
 
 
 class _Options(Struct):
@@ -232,7 +230,7 @@ def _read_shrinking(path: Path, relative: str, files: set[str]) -> Run:
     return msgspec.structs.replace(run, outcome="shrink", details=details)
 
 
-def _decode(directory: Path, name: str, files: set[str], kind: type[_T]) -> _T:
+def _decode[T](directory: Path, name: str, files: set[str], kind: type[T]) -> T:
     if name not in files:
         raise InputError(f"{name} is missing")
     return read_json(directory / name, kind, expected="a file that gong wrote")

@@ -90,5 +90,5 @@ def _open_inside(root: Path, url_path: str) -> BinaryIO | None:
         if not owner.is_relative_to(root) or not is_run_or_suite(owner):
             return None
         return path.open("rb")
-    except (OSError, ValueError, RuntimeError):  # missing, a NUL in the name, or a loop of links
+    except OSError, ValueError, RuntimeError:  # missing, a NUL in the name, or a loop of links
         return None

@@ -6,7 +6,7 @@ options. It never overrules the user.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeAlias, Unpack
+from typing import Final, Unpack
 
 from gong.harness.faults.fault import Need
 from gong.harness.faults.kinds import KINDS
@@ -95,7 +95,7 @@ def _label(name: str, value: str, number: int) -> str:
     return f"{name} (value {number})" if is_secret else f"{name}={value}"
 
 
-Step: TypeAlias = Callable[[Draft], PartialOptions]
+type Step = Callable[[Draft], PartialOptions]
 
 
 def draw_size(draft: Draft) -> PartialOptions:

@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from gong.harness.faults.coverage.handover import Focus, Handover
 from gong.harness.planning.costs import Costs
@@ -29,8 +29,6 @@ _FATIGUE: Final = 1 / 30
 would give the same value to all runs that start at the same time."""
 _ROUNDS_MAX: Final = 10
 """A value that is further ahead loses no more weight, so that no weight underflows to zero."""
-
-_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -199,9 +197,9 @@ def shown_choices(made: Mapping[str, bool]) -> dict[str, bool]:
     return {name: made[name] for name in made if not name.partition(": ")[0].endswith(internal)}
 
 
-def by_subject(choices: Mapping[str, _T]) -> dict[str, dict[str, _T]]:
+def by_subject[T](choices: Mapping[str, T]) -> dict[str, dict[str, T]]:
     """Group what is known about each choice by its subject, and then by its value."""
-    grouped: dict[str, dict[str, _T]] = {}
+    grouped: dict[str, dict[str, T]] = {}
     for choice, known in choices.items():
         subject, _, value = choice.partition(": ")
         grouped.setdefault(subject, {})[value] = known

@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, field, fields
 from math import inf
 from pathlib import Path
 from random import SystemRandom
-from typing import Any, Final, Literal, Self, TypeAlias, TypedDict, cast
+from typing import Any, Final, Literal, Self, TypedDict, cast
 
 import msgspec
 
@@ -20,7 +20,7 @@ from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.selection import ALL, SWARM
 
 BUSY_KEYS: Final = 10
-FaultOrder: TypeAlias = Literal[
+FaultOrder = Literal[
     "second crashes",
     "staggered outages",
     "full minutes",
@@ -29,7 +29,7 @@ FaultOrder: TypeAlias = Literal[
     "repeated outage",
 ]
 """New runs have only "full minutes" and "repeated outage". The others are now schedules of recipes."""
-Stage: TypeAlias = Literal["nothing", "migrations", "set-up"]
+Stage = Literal["nothing", "migrations", "set-up"]
 """How much of an application's start a run takes over from an earlier one, in rising order."""
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}")
 
@@ -406,7 +406,7 @@ class RunOptions(Options):
             object.__setattr__(self, name, tuple(value) if isinstance(value, list) else value)
 
     @classmethod
-    def of(cls, chosen: "PartialOptions") -> Self:
+    def of(cls, chosen: PartialOptions) -> Self:
         """Return the chosen options, with the defaults of all others."""
         values: dict[str, Any] = dict(chosen)
         return cls(**values)
@@ -420,7 +420,7 @@ class RunOptions(Options):
         """Return the options as a run stores them."""
         return as_stored(msgspec.to_builtins(self, enc_hook=str))
 
-    def as_partial(self) -> "PartialOptions":
+    def as_partial(self) -> PartialOptions:
         """Return all options in the form in which a job asks for them."""
         return partial_options(asdict(self))
 

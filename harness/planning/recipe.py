@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.selection import SWARM
@@ -12,9 +12,9 @@ from gong.harness.planning.memory import recipe_of
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.situation import Situation
 
-Faults: TypeAlias = Callable[[Situation], Sequence[str] | None]
-Pick: TypeAlias = Callable[[Sequence[str], Situation], Sequence[str]]
-DrawLoad: TypeAlias = Callable[[Sequence[str], Situation], PartialOptions]
+type Faults = Callable[[Situation], Sequence[str] | None]
+type Pick = Callable[[Sequence[str], Situation], Sequence[str]]
+type DrawLoad = Callable[[Sequence[str], Situation], PartialOptions]
 TIMING: Final = ("fault_interval_s", "max_unavailable_s")
 """The options that leave no room for faults with a timing of their own."""
 

@@ -140,7 +140,7 @@ class Drawing:
     arrows: list[Arrow]
     width: int
     height: int
-    narrow: "Drawing | None" = None
+    narrow: Drawing | None = None
     """The same example for a phone."""
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
@@ -53,7 +53,7 @@ class Linearization(msgspec.Struct, frozen=True, kw_only=True):
     keys: list[KeyOrder] = []
 
 
-Source: TypeAlias = Callable[[Collection[int]], Linearization]
+type Source = Callable[[Collection[int]], Linearization]
 """Returns the orders that contain the operations with these indices."""
 
 

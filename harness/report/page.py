@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from itertools import islice, zip_longest
 from math import inf
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from markupsafe import Markup
 from msgspec.structs import replace
@@ -70,8 +70,6 @@ EVENTS_DRAWN_MAX: Final = 2_000
 _SHARD_ROWS_MAX: Final = 32
 SUSPECTS_MAX: Final = 5_000
 """Of a larger counterexample, the page shows the steps and the operations closest to the violation."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -144,7 +142,7 @@ class Shown:
         """The time of the first call, since `origin`."""
         return self.since(self.timings.calls[0]) if self.timings.calls else 0
 
-    def drawn(self, events: Sequence[T], time: Callable[[T], float]) -> Sequence[T]:
+    def drawn[T](self, events: Sequence[T], time: Callable[[T], float]) -> Sequence[T]:
         """Return the events to draw: all, or else those closest to the violation or to the start."""
         if len(events) <= EVENTS_DRAWN_MAX:
             return events

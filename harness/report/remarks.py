@@ -3,11 +3,11 @@
 import re
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final, Literal, NamedTuple, TypeAlias
+from typing import Any, Final, Literal, NamedTuple
 
 from gong.harness.formatting.text import quoting, visible_lines
 
-Label: TypeAlias = Literal["also failed", "doubt", "warning", "to accept", "not tested", "note"]
+Label = Literal["also failed", "doubt", "warning", "to accept", "not tested", "note"]
 """In the order in which they are shown."""
 _DOUBTS: Final = ("suspect", "inconclusive")
 """The levels of the findings that leave a run undecided, although its evidence is valid."""

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import msgspec
 
@@ -22,8 +22,6 @@ from gong.history.errors import HistoryError
 from gong.history.files.directories import HISTORY_NAMES, history_in
 from gong.history.formats import load
 from gong.history.history import History
-
-_T = TypeVar("_T")
 
 _FEW: Final = msgspec.Meta(max_length=100_000)
 """More remarks or errors than any run has. The page shows all of them."""
@@ -166,7 +164,7 @@ def _read_result(run: Path, command: str) -> Mapping[str, Any]:
     return result
 
 
-def _validated(content: Mapping[str, Any], kind: type[_T], path: Path) -> _T:
+def _validated[T](content: Mapping[str, Any], kind: type[T], path: Path) -> T:
     try:
         return msgspec.convert(content, kind)
     except msgspec.ValidationError as error:

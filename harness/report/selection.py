@@ -10,7 +10,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import compress, islice
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from gong.harness.report.assembly import data_block
 from gong.harness.report.columns import Strings, columns, processes
@@ -19,8 +19,6 @@ from gong.harness.timeline.successes import operations_at
 from gong.history import Operation, Outcome
 from gong.history.analysis import Timings
 from gong.history.columns import OUTCOMES, OperationsView
-
-T = TypeVar("T")
 
 OPERATIONS_MAX: Final = 50_000
 BYTES_MAX: Final = 5_000_000
@@ -104,7 +102,7 @@ def select(
         count = int(count * 0.9 * BYTES_MAX / size)
 
 
-def evenly(items: Sequence[T], count: int) -> Sequence[T]:
+def evenly[T](items: Sequence[T], count: int) -> Sequence[T]:
     """Return at most `count` items that are spread over the sequence."""
     return items[:: max(-(-len(items) // count), 1)]
 

@@ -7,14 +7,14 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal, Self, TypeAlias, Unpack
+from typing import Literal, Self, Unpack
 
 from gong.harness.faults.plan import Plan
 from gong.harness.planning.memory import Experience
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.stored.changes import Changes
 
-Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
+type Reporting = Literal["always", "unless-passed", "never"]
 """When a run gets its HTML report."""
 
 

@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass, replace
 from os import PathLike
 from pathlib import Path
 from signal import raise_signal
-from typing import Any, TypeAlias
+from typing import Any
 
 import trio
 
@@ -48,7 +48,7 @@ from gong.harness.run.user_tests.references import UNNAMED, is_loading_a_file, r
 from gong.harness.run.verdicts import judge
 from gong.node.runtime.descriptors import raise_limit
 
-_Keep: TypeAlias = Callable[
+type _Keep = Callable[
     [RunDirectory, trio.CancelScope, Observed, Sequence[NodePlace]], Awaitable[None]
 ]
 

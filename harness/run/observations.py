@@ -6,7 +6,7 @@ moment, so a long one is split into steps, or leaves what the checks need where 
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import LastWords
@@ -34,7 +34,7 @@ class Streaming:
     """The reasons why it may not stop the run at a violation."""
 
 
-WaitEnding: TypeAlias = Literal["quiet", "periodic", "changing", "no effect", "cut short"]
+type WaitEnding = Literal["quiet", "periodic", "changing", "no effect", "cut short"]
 """With "periodic", the results kept changing, but the invariants held and no request was completed."""
 
 
@@ -216,7 +216,7 @@ class Remarks:
         self.problem = "; ".join(filter(None, (known, *new))) or None
 
 
-ClientOutline: TypeAlias = Mapping[str, tuple[str, int, str] | None]
+type ClientOutline = Mapping[str, tuple[str, int, str] | None]
 """The attributes of a client. Each method has the file, the first line and the name of its code."""
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
-from typing import Any, Final, Literal, Self, TypeAlias
+from typing import Any, Final, Literal, Self
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
@@ -21,7 +21,7 @@ from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.shard_summaries import ShardSummary
 
-Outcome: TypeAlias = Literal["failed", "undecided", "passed"]
+type Outcome = Literal["failed", "undecided", "passed"]
 CODES: Final[Mapping[Outcome, ExitCode]] = {
     "failed": ExitCode.NOT_VALID,
     "undecided": ExitCode.UNDECIDED,
@@ -30,7 +30,7 @@ CODES: Final[Mapping[Outcome, ExitCode]] = {
 """The exit status of each outcome, from the worst to the best."""
 VIOLATED: Final = ("not-linearizable", "invalid")
 """The verdicts on a history that violates its guarantee."""
-CheckState: TypeAlias = Literal["passed", "failed", "skipped"]
+type CheckState = Literal["passed", "failed", "skipped"]
 
 
 class FindingKind(StrEnum):

@@ -14,7 +14,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from math import inf
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import trio
 
@@ -56,7 +56,7 @@ from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
 
-Keep: TypeAlias = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
+type Keep = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
 """A function that is awaited after the last phase. The cluster stays up until it returns or a signal arrives."""
 
 _PROBLEMS: Final = (DiskError, HostError, LoadError, UserCodeError)
@@ -168,7 +168,7 @@ async def _open_and_run(
     context: RunContext,
     watch: Watch,
     keep: Keep | None,
-    on_open: Callable[["_Run"], None],
+    on_open: Callable[[_Run], None],
 ) -> None:
     try:
         owner = prepared.system.topology.terms.system

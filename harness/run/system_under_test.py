@@ -11,7 +11,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol
+from typing import Any, ClassVar, Protocol
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.faults.cues import Cues
@@ -34,9 +34,7 @@ from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.definition import Test
 from gong.history import History, Recorder, load
 from gong.history.history import history_of
-
-if TYPE_CHECKING:
-    from gong.harness.containers.images import Image
+lazy from gong.harness.containers.images import Image
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,7 +4,7 @@ The default is a group of replicas. `gong.harness.applications.run.application` 
 """
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.lifetimes import Suspect
@@ -20,11 +20,9 @@ from gong.harness.workloads import Workload
 from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.per_client import STANDBYS_PER_NODE
 from gong.history import Operation
-
-if TYPE_CHECKING:  # the checks of a stored run need none of these
-    from gong.harness.cluster.clients import Client
-    from gong.harness.cluster.final_reads import Service
-    from gong.harness.cluster.nodes import SystemCluster
+lazy from gong.harness.cluster.clients import Client
+lazy from gong.harness.cluster.final_reads import Service
+lazy from gong.harness.cluster.nodes import SystemCluster
 
 HEAL_TIMEOUT_S: Final = 30.0
 """The least time that nodes get to serve requests after healing, before the system is stuck."""
@@ -109,7 +107,7 @@ class Topology:
         return HealLimits(healthy_s=limit_s, serving_s=limit_s)
 
     def not_healthy(
-        self, cluster: "SystemCluster", healthy: Sequence[int], limit_s: float
+        self, cluster: SystemCluster, healthy: Sequence[int], limit_s: float
     ) -> NotHealthy:
         """Report that only these nodes were healthy within `limit_s` of healing."""
         names = [place.name for place in cluster.places if place.number in healthy]
@@ -120,19 +118,19 @@ class Topology:
         advice = "if the system needs longer, raise the adapter's start_timeout_s"
         return NotHealthy("; ".join((said, *(cluster.system.complaints() or [advice]))))
 
-    def final_places(self, cluster: "SystemCluster") -> Sequence[Node]:
+    def final_places(self, cluster: SystemCluster) -> Sequence[Node]:
         """Return the nodes whose clients perform the final reads."""
         return cluster.client_places
 
-    def has_secondaries(self, service: "Service", nodes: int) -> bool:
+    def has_secondaries(self, service: Service, nodes: int) -> bool:
         """Return whether one of the nodes may refuse reads by design, given what they have served."""
         return service.has_secondaries(nodes)
 
-    def blamed(self, client: "Client") -> str:
+    def blamed(self, client: Client) -> str:
         """Return the name of the node that has not served a client."""
         return client.node.name
 
-    def unproven_nodes(self, cluster: "SystemCluster") -> Sequence[Suspect]:
+    def unproven_nodes(self, cluster: SystemCluster) -> Sequence[Suspect]:
         """Return the nodes that may never have worked. The final reads show that for replicas."""
         return ()
 

@@ -4,7 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -19,7 +19,7 @@ _SHOWN_MAX: Final = 5
 """A search lists so many reasons for undecided runs, so many notes, and all that is untested."""
 
 
-_Key: TypeAlias = tuple[str, str, str]
+type _Key = tuple[str, str, str]
 
 
 @dataclass(slots=True)

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from math import inf
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -19,7 +19,7 @@ from gong.harness.faults.plan import LOSING, Moment, Step
 from gong.harness.run.result import RunResult
 from gong.harness.search.scenario import Scenario, are_neighbours, crash_points_in, files_at
 
-Calls: TypeAlias = Mapping[str, Mapping[str, Any]]
+type Calls = Mapping[str, Mapping[str, Any]]
 """The entries of a result's `calls`, by the `point` with which a step names each."""
 
 _REGULAR: Final = 5

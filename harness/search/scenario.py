@@ -81,7 +81,7 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
         """The goals that are no steps, but what those have caused."""
         return [*map(_failover, self.failovers)]
 
-    def without(self, goals: Collection[str]) -> "Scenario":
+    def without(self, goals: Collection[str]) -> Scenario:
         """Return the scenario without the steps that wait for these events."""
         entries = []
         for entry in self.steps:

@@ -92,5 +92,5 @@ def _times_of(found: Violation | None, run: Path) -> list[float]:
         served = Timings(operations).ok_returns
         times = [operations[i].call_time for i in found.operations] if found else [served[-1]]
         return sorted((time - served[0]) / NS_PER_S for time in times)
-    except (OSError, HistoryError, IndexError, ValueError):
+    except OSError, HistoryError, IndexError, ValueError:
         return []  # the times are only hints, so a run can be shrunk without its history

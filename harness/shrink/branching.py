@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import partial
 from math import ceil
 from pathlib import Path
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 import msgspec
 import trio
@@ -48,7 +48,7 @@ from gong.harness.virtual.supervisor import START
 from gong.harness.workers.local import reusing_workers
 from gong.history.analysis import NS_PER_S
 
-Ending: TypeAlias = Literal["failed", "failed otherwise", "did not fail", "diverged"]
+type Ending = Literal["failed", "failed otherwise", "did not fail", "diverged"]
 
 _BRANCHES_MIN: Final = 4
 """Fewer branches would suffice for the bisection, but say too little about the share."""

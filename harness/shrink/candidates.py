@@ -23,7 +23,7 @@ class Candidate(Struct, frozen=True, kw_only=True):
     clients: int
     time_limit_s: float
 
-    def is_within(self, other: "Candidate") -> bool:
+    def is_within(self, other: Candidate) -> bool:
         """Return whether this has no fault, step, client or second that `other` lacks."""
         return (
             self.clients <= other.clients
@@ -31,7 +31,7 @@ class Candidate(Struct, frozen=True, kw_only=True):
             and other.has_faults_of(self)
         )
 
-    def has_faults_of(self, other: "Candidate") -> bool:
+    def has_faults_of(self, other: Candidate) -> bool:
         """Return whether this has every fault and step of `other`, at whatever times."""
         return _identities(other.faults) <= _identities(self.faults)
 

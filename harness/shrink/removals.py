@@ -33,7 +33,7 @@ class Removal:
     is_guess: bool = field(default=False, compare=False)
     """Whether it is so unlikely to work that it gets only one schedule."""
 
-    def includes(self, other: "Removal") -> bool:
+    def includes(self, other: Removal) -> bool:
         """Return whether this removes everything that `other` does."""
         is_as_short = self.end_s <= other.end_s and self.is_hurried >= other.is_hurried
         return other.parts <= self.parts and is_as_short

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import takewhile
 from math import inf
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 import trio
@@ -19,9 +19,6 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.virtual.supervisor import START, read_report
 from gong.harness.workers.local import run_in_child
 from gong.node.runtime.nursery import bare_errors
-
-_T = TypeVar("_T")
-_R = TypeVar("_R")
 
 _NEEDED: Final = ("run.json", "plan.json", "virtual-time/inputs.json", "virtual-time/trace")
 
@@ -64,11 +61,11 @@ async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:
     return Replay(result, None if result.run is None else Path(result.run))
 
 
-async def all_at_once(perform: Callable[[_T], Awaitable[_R]], items: Iterable[_T]) -> list[_R]:
+async def all_at_once[T, R](perform: Callable[[T], Awaitable[R]], items: Iterable[T]) -> list[R]:
     """Apply a function to all items concurrently, and return the results in their order."""
-    results: dict[int, _R] = {}
+    results: dict[int, R] = {}
 
-    async def store(index: int, item: _T) -> None:
+    async def store(index: int, item: T) -> None:
         results[index] = await perform(item)
 
     with bare_errors(InputError):

@@ -59,11 +59,11 @@ class Attempt(Struct, frozen=True, kw_only=True):
         detail = self.anomaly or self.reason
         return visible(f"{self.outcome} ({detail})" if detail else self.outcome)
 
-    def fails_like(self, original: "Attempt") -> bool:
+    def fails_like(self, original: Attempt) -> bool:
         """Return whether this attempt shows the failure of the original run."""
         return original.fingerprint.is_kept_by(self.fingerprint)
 
-    def is_another_failure(self, known: Iterable["Attempt"]) -> bool:
+    def is_another_failure(self, known: Iterable[Attempt]) -> bool:
         """Return whether it has failed, and certainly in another way than each of these."""
         own = self.fingerprint
         others = (each.fingerprint for each in known)

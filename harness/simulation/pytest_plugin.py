@@ -16,9 +16,10 @@ The histories and seeds of failed tests are saved in the folder `gong-failures`.
 
 An entry point loads this module into every pytest run where gong is installed, including runs that
 do not use gong. It therefore imports only pytest (Trio, the checker and the simulator come with the
-first fixture that needs them), and it uses only what pytest 6.2 and pluggy 0.13 have, the oldest
-releases that run on Python 3.11.
+first fixture that needs them). It uses only what old releases of pytest and pluggy have too.
 """
+
+from __future__ import annotations  # an older pluggy evaluates the annotations of a hook
 
 import sys
 from argparse import ArgumentTypeError
@@ -46,15 +47,15 @@ _VIRTUAL_TIME: Final = "gong_virtual_time"
 _EVENTS: Final = 40
 """The number of final events to show from a failed run."""
 
-_EVIDENCE: "Final[WeakKeyDictionary[pytest.Item, Evidence]]" = WeakKeyDictionary()
+_EVIDENCE: Final[WeakKeyDictionary[pytest.Item, Evidence]] = WeakKeyDictionary()
 """What each running test has recorded. `Item.stash` would need pytest 7."""
-_RETURNED: "Final[WeakSet[pytest.Item]]" = WeakSet()
+_RETURNED: Final[WeakSet[pytest.Item]] = WeakSet()
 """The tests whose function has just ended. Any other report of a call is that of a subtest."""
-_IN_TEARDOWN: "Final[WeakKeyDictionary[pytest.Item, str]]" = WeakKeyDictionary()
+_IN_TEARDOWN: Final[WeakKeyDictionary[pytest.Item, str]] = WeakKeyDictionary()
 """The remarks on each test that has passed only during its teardown."""
 
 
-def pytest_addoption(parser: "pytest.Parser") -> None:
+def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options for seeds, the default system and the folder for failures."""
     group = parser.getgroup("simulation")
     group.addoption(
@@ -98,7 +99,7 @@ class _EndOfCall:
         _RETURNED.add(item)
 
 
-def pytest_configure(config: "pytest.Config") -> None:
+def pytest_configure(config: pytest.Config) -> None:
     """Declare the marker for virtual time."""
     config.pluginmanager.register(_EndOfCall())
     config.addinivalue_line(
@@ -119,7 +120,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
 
 
 @pytest.fixture
-def recording(request: pytest.FixtureRequest) -> "Iterator[SharedRecording]":
+def recording(request: pytest.FixtureRequest) -> Iterator[SharedRecording]:
     """Record a client's operations, and check them when the test ends.
 
     Use it as `recording(client, model="kv")`. The recording includes the clients of the test's
@@ -132,7 +133,7 @@ def recording(request: pytest.FixtureRequest) -> "Iterator[SharedRecording]":
 @pytest.fixture
 def system(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> "Iterator[Systems]":
+) -> Iterator[Systems]:
     """Start a system from its adapter, as in `system(Adapter, nodes=3)`, until the test ends."""
     from gong.harness.testing.systems import Systems  # noqa: PLC0415 - see above
 
@@ -153,7 +154,7 @@ def system(
 
 
 @pytest.fixture
-def simulate_seeds(request: pytest.FixtureRequest) -> "SimulateSeeds":
+def simulate_seeds(request: pytest.FixtureRequest) -> SimulateSeeds:
     """Run a simulation once for each of several seeds. See `gong.simulate`."""
     return SimulateSeeds(
         only=request.config.getoption("--simulation-seed"),
@@ -162,7 +163,7 @@ def simulate_seeds(request: pytest.FixtureRequest) -> "SimulateSeeds":
     )
 
 
-def _evidence(test: pytest.Item) -> "Evidence":
+def _evidence(test: pytest.Item) -> Evidence:
     """Return what this test has recorded so far."""
     from gong.harness.testing.evidence import Evidence  # noqa: PLC0415 - see above
     from gong.harness.testing.failures import Failures  # noqa: PLC0415
@@ -203,7 +204,7 @@ def _judge_rest(item: pytest.Item, *, may_defer: bool) -> None:
         _IN_TEARDOWN[item] = _finish(evidence, has_failed=evidence.has_failed_part)
 
 
-def _finish(evidence: "Evidence", *, has_failed: bool) -> str:
+def _finish(evidence: Evidence, *, has_failed: bool) -> str:
     """Save or remove the evidence, and return the remarks on the test."""
     try:
         said = evidence.finish(has_failed=has_failed)
@@ -212,7 +213,7 @@ def _finish(evidence: "Evidence", *, has_failed: bool) -> str:
         return f"could not save the test's recordings: {type(why).__name__}: {why}"
 
 
-def _failure_of(evidence: "Evidence", judge: Callable[[], None]) -> str | None:
+def _failure_of(evidence: Evidence, judge: Callable[[], None]) -> str | None:
     from gong.checker.assertion import ConsistencyError  # noqa: PLC0415 - see above
     from gong.harness.testing.errors import NotJudged, RunFailed  # noqa: PLC0415
     from gong.harness.testing.failures import shown  # noqa: PLC0415
@@ -229,8 +230,8 @@ def _failure_of(evidence: "Evidence", judge: Callable[[], None]) -> str | None:
 
 @pytest.hookimpl(hookwrapper=True)  # `wrapper=True` would need pluggy 1.2
 def pytest_runtest_makereport(
-    item: pytest.Item, call: "pytest.CallInfo[None]"
-) -> "Generator[None, Result[pytest.TestReport], None]":
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, Result[pytest.TestReport]]:
     """Add the paths of violation reports to the failure, and write them if the test failed."""
     is_of_test = item in _RETURNED
     _RETURNED.discard(item)
@@ -255,7 +256,7 @@ def pytest_runtest_makereport(
 
 
 def pytest_terminal_summary(
-    terminalreporter: "pytest.TerminalReporter", config: "pytest.Config"
+    terminalreporter: pytest.TerminalReporter, config: pytest.Config
 ) -> None:
     """Show the warnings of the tests that passed, and which of them have failed before."""
     for report in (*terminalreporter.getreports("passed"), *terminalreporter.getreports("")):
@@ -277,7 +278,7 @@ def pytest_terminal_summary(
             )
 
 
-def _name_reports(evidence: "Evidence", error: BaseException) -> None:
+def _name_reports(evidence: Evidence, error: BaseException) -> None:
     from gong.harness.testing.failures import shown  # noqa: PLC0415 - see above
 
     for report in evidence.explain(error):
@@ -290,7 +291,7 @@ class SimulateSeeds:
     """The `simulate_seeds` fixture. A test may call it several times."""
 
     def __init__(
-        self, *, only: int | None, count: int | None, evidence: "Evidence | None" = None
+        self, *, only: int | None, count: int | None, evidence: Evidence | None = None
     ) -> None:
         self._only = only
         self._count = count
@@ -298,11 +299,11 @@ class SimulateSeeds:
 
     def __call__(
         self,
-        main: "Callable[[Simulation], Awaitable[Any]]",
+        main: Callable[[Simulation], Awaitable[Any]],
         *,
         seeds: int = SEEDS,
         **named: Any,  # noqa: ANN401 - as `simulate` takes them
-    ) -> "list[Simulated[Any]]":
+    ) -> list[Simulated[Any]]:
         """Run `main(world)` once for each seed in `range(seeds)`, and return the results.
 
         The options `--simulation-seeds` and `--simulation-seed` override `seeds`. Seeds that failed
@@ -321,10 +322,10 @@ class SimulateSeeds:
 
     def _run(
         self,
-        main: "Callable[[Simulation], Awaitable[Any]]",
+        main: Callable[[Simulation], Awaitable[Any]],
         seed: int,
         named: dict[str, Any],
-    ) -> "Simulated[Any]":
+    ) -> Simulated[Any]:
         from gong.harness.simulation.programs import Hung, simulate  # noqa: PLC0415 - see above
 
         try:
@@ -341,7 +342,7 @@ class SimulateSeeds:
 
 
 def _last_events(
-    main: "Callable[[Simulation], Awaitable[Any]]", seed: int, named: dict[str, Any]
+    main: Callable[[Simulation], Awaitable[Any]], seed: int, named: dict[str, Any]
 ) -> str:
     """Run the seed again with tracing, and format the last events."""
     from gong.harness.simulation.programs import Hung, simulate  # noqa: PLC0415 - see above
@@ -350,7 +351,7 @@ def _last_events(
     trace = named["trace"] = Trace(is_kept=True)
     try:
         simulate(main, seed=seed, **named)
-    except (Exception, Hung):
+    except Exception, Hung:
         lines = [
             f"{event.at / 1e9:12.6f}  {event.host:12} {event.kind:8} {event.peer} {event.text}"
             for event in trace.events[-_EVENTS:]

@@ -44,7 +44,7 @@ class Spread(NamedTuple):
     max: float
 
     @classmethod
-    def of(cls, values: Sequence[float]) -> "Spread | None":
+    def of(cls, values: Sequence[float]) -> Spread | None:
         """Return the spread of the values, or None if there are none."""
         return cls(round(median(values), 6), min(values), max(values)) if values else None
 

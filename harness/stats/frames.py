@@ -89,5 +89,5 @@ def _json(value: object) -> str | None:
         return None
     try:
         return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
-    except (TypeError, ValueError):  # a history in CBOR may hold any Python value
+    except TypeError, ValueError:  # a history in CBOR may hold any Python value
         return canonical_text(value)

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from math import prod
 from pathlib import Path
-from typing import Annotated, Any, Final, TypeAlias
+from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta, Struct
@@ -17,8 +17,8 @@ from gong.harness.planning.options import OTHER_SPELLINGS, flags_of
 from gong.node.errors import ConfigError
 from gong.node.toml import read_toml
 
-Scalar: TypeAlias = str | int | float | bool
-Table: TypeAlias = Mapping[str, Scalar | list[Scalar | list[Scalar]]]
+type Scalar = str | int | float | bool
+type Table = Mapping[str, Scalar | list[Scalar | list[Scalar]]]
 """Options of `gong run` by their long names. A list has one value for each cell."""
 
 CELLS_MAX: Final = 10_000
@@ -47,7 +47,7 @@ class Definition(Struct, frozen=True, kw_only=True):
     """None runs rounds until the budget is used up."""
     budget_s: float | None = None
 
-    def masked(self) -> "Definition":
+    def masked(self) -> Definition:
         """Return the definition as it may be stored and shown, without the secrets in its options."""
         secrets = Secrets(secrets_among(_variables(cell.options for cell in self.cells)))
         return msgspec.convert(secrets.masked_json(msgspec.to_builtins(self)), Definition)

@@ -55,7 +55,7 @@ class SuiteDirectory:
         self.state = state
 
     @classmethod
-    def read(cls, path: Path) -> "SuiteDirectory":
+    def read(cls, path: Path) -> SuiteDirectory:
         """Read a stored suite. Raises InputError."""
         file = path / STATE_FILE
         state = read_json(file, SuiteState, expected="the state of a suite")
@@ -138,7 +138,7 @@ def prune_suites(out: Path, keep: int) -> None:
         keep -= suite.prune(keep)
 
 
-def _idle_suites(out: Path) -> Generator[SuiteDirectory, None, None]:
+def _idle_suites(out: Path) -> Generator[SuiteDirectory]:
     """Yield the suites that are not running, newest first. Each is locked while it is in use."""
     for file in sorted(out.glob(f"suite-*/{STATE_FILE}"), key=_age, reverse=True):
         with _lock(file.parent, wait=False) as is_locked:

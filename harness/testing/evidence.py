@@ -59,7 +59,7 @@ class Evidence:
     """The recording of each system."""
     logs: list[Path] = field(default_factory=list)
     """The directories that hold server logs."""
-    runs: "list[ManualRun]" = field(default_factory=list)
+    runs: list[ManualRun] = field(default_factory=list)
     _verdicts: dict[int, Verdict] = field(default_factory=dict)
     """The verdict of each recording that has been checked, by its `id`."""
     seeds_failed: list[int] = field(default_factory=list)
@@ -148,11 +148,11 @@ class Evidence:
                 if finished.outcome == "failed":
                     raise RunFailed(f"{finished}\n{self.finish(has_failed=True)}")
 
-    def _conclude(self, run: "ManualRun", *, has_failed: bool = False) -> "FinishedRun":
+    def _conclude(self, run: ManualRun, *, has_failed: bool = False) -> FinishedRun:
         verdict = self._verdicts.get(id(run.recording))
         return run.conclude(self.test, verdict, has_failed=has_failed)
 
-    def _run_of(self, recording: SharedRecording) -> "ManualRun | None":
+    def _run_of(self, recording: SharedRecording) -> ManualRun | None:
         return next((run for run in self.runs if run.recording is recording), None)
 
     def describe_runs(self, *, has_failed: bool) -> str:

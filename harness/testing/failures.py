@@ -111,7 +111,7 @@ class Failures:
             history = replace(history, header={**history.header, **facts.header})
         try:
             save(path, history)
-        except (ValueError, TypeError):  # JSON cannot represent every Python value
+        except ValueError, TypeError:  # JSON cannot represent every Python value
             path = path.with_suffix(".cbor")
             save(path, history)
         said = _NOT_JUDGED if verdict is None else as_json(with_faults(verdict, history, model))

@@ -6,16 +6,13 @@ from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager
 from inspect import iscoroutine
 from types import TracebackType
-from typing import Any, Final, Generic, ParamSpec, Self, TypeVar
+from typing import Any, Final, Self
 
 import trio
 
 from gong.harness.adapters.catalogue import UnknownSystem
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.testing.errors import Misuse, NotJudged, ServerEnded
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 PLAIN: Final = (NotJudged, Misuse, ServerEnded, StartError, UnknownSystem, UserCodeError)
 """Errors that are shown without gong's part of the traceback, which would add nothing."""
@@ -41,7 +38,7 @@ class LoopThread:
         self._token.run_sync_soon(self._end.set)
         self._thread.join()
 
-    async def _main(self, started: "Future[None]") -> None:
+    async def _main(self, started: Future[None]) -> None:
         self._token = trio.lowlevel.current_trio_token()
         self._end = trio.Event()
         async with trio.open_nursery() as self._nursery:
@@ -49,7 +46,7 @@ class LoopThread:
             await self._end.wait()
             self._nursery.cancel_scope.cancel()
 
-    def run(self, call: Callable[P, object], *args: P.args, **named: P.kwargs) -> Any:  # noqa: ANN401
+    def run[**P](self, call: Callable[P, object], *args: P.args, **named: P.kwargs) -> Any:  # noqa: ANN401
         """Call a function on the loop, await it if it is async, and return its result."""
         __tracebackhide__ = True
 
@@ -71,7 +68,7 @@ class LoopThread:
         self._token.run_sync_soon(event.set)
 
 
-class Held(Generic[T]):
+class Held[T]:
     """A `with` block that keeps an `async with` open on the loop."""
 
     def __init__(self, manager: AbstractAsyncContextManager[T], loop: LoopThread) -> None:

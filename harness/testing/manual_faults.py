@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
-from typing import Final, Literal, NamedTuple, TypeAlias, get_args
+from typing import Final, Literal, NamedTuple, get_args
 
 import trio
 
@@ -40,9 +40,7 @@ from gong.harness.testing.verdict import ManualRun
 from gong.harness.workloads import Gate
 from gong.node.runtime.nursery import bare_errors
 
-DiskFailure: TypeAlias = Literal[
-    "full", "write-error", "sync-error", "read-error", "slow", "corrupt"
-]
+DiskFailure = Literal["full", "write-error", "sync-error", "read-error", "slow", "corrupt"]
 
 _DISK_FAULTS: Final = {"full": DiskFull, "slow": DiskSlow, "corrupt": Corrupt}
 _REACHABLE_TIMEOUT_S: Final = 5.0

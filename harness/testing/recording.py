@@ -8,7 +8,7 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -25,8 +25,6 @@ from gong.history.recording.calls import Signature, listed
 from gong.history.recording.log import MethodCall
 from gong.history.recording.objects import Named
 from gong.methods import SPECIAL_METHODS, methods_for
-
-T = TypeVar("T")
 
 _ARGUMENTS: Final = {
     **dict.fromkeys(("get", "read", "delete", "dequeue", "peek", "pop", "poll"), 0),
@@ -65,7 +63,7 @@ class SharedRecording(Recording[Any]):
         """The operations of other models, which a client would seem to record, but only forwards."""
         self._load: Recorder | None = None
 
-    def __call__(
+    def __call__[T](
         self,
         client: T,
         methods: Mapping[str, str | Call] | None = None,
@@ -123,7 +121,7 @@ class SharedRecording(Recording[Any]):
             self._meant.update(name for name in _ARGUMENTS if name not in calls)
         return recorded
 
-    def wrap(self, another: T) -> T:
+    def wrap[T](self, another: T) -> T:
         """Record another client, using the methods named after the model's operations."""
         return self(another)
 

@@ -9,7 +9,7 @@ from dataclasses import fields, replace
 from functools import cached_property, partial
 from itertools import count
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -51,8 +51,6 @@ _VALUES_PER_LOAD: Final = 10_000_000
 _CLIENTS_MAX: Final = 100_000
 """The limit for all loads of a test together. After an unknown outcome, a client's process number
 increases by this amount."""
-
-_T = TypeVar("_T")
 
 
 class RunningSystem(ManualFaults):
@@ -367,7 +365,7 @@ class RunningSystem(ManualFaults):
                 await session.close()
 
 
-def _distinct(lists: Iterable[Sequence[_T]]) -> list[_T]:
+def _distinct[T](lists: Iterable[Sequence[T]]) -> list[T]:
     """Join lists whose items may not be hashable, and leave out the repetitions."""
     items = [item for each in lists for item in each]
     return [item for place, item in enumerate(items) if item not in items[:place]]

@@ -26,7 +26,7 @@ from contextlib import (
 from functools import partial, wraps
 from pathlib import Path
 from random import SystemRandom
-from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Literal, Self
 
 import pytest
 import trio
@@ -52,17 +52,14 @@ from gong.harness.testing.running import RunningSystem
 from gong.harness.testing.verdict import ManualRun, prepare_manual
 from gong.node.runtime.nursery import bare_errors
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def _blocking(
+def _blocking[**P](
     method: Callable[Concatenate[RunningSystem, P], object],
-) -> "Callable[Concatenate[BlockingSystem, P], None]":
+) -> Callable[Concatenate[BlockingSystem, P], None]:
     """Return a method that injects or ends a fault, and waits until that has taken effect."""
 
     @wraps(method)
-    def call(store: "BlockingSystem", /, *args: P.args, **named: P.kwargs) -> None:
+    def call(store: BlockingSystem, /, *args: P.args, **named: P.kwargs) -> None:
         __tracebackhide__ = True
         loop, running = store._loop, store._running  # noqa: SLF001 - this becomes its method
         loop.run(method, running, *args, **named)
@@ -71,13 +68,13 @@ def _blocking(
     return call
 
 
-def _held(
+def _held[**P, T](
     method: Callable[Concatenate[RunningSystem, P], AbstractAsyncContextManager[T]],
-) -> "Callable[Concatenate[BlockingSystem, P], Held[T]]":
+) -> Callable[Concatenate[BlockingSystem, P], Held[T]]:
     """Return a method for `with` in place of one for `async with`."""
 
     @wraps(method)
-    def call(store: "BlockingSystem", /, *args: P.args, **named: P.kwargs) -> Held[T]:
+    def call(store: BlockingSystem, /, *args: P.args, **named: P.kwargs) -> Held[T]:
         return Held(method(store._running, *args, **named), store._loop)  # noqa: SLF001 - as above
 
     return call

@@ -196,7 +196,7 @@ class ManualRun:
         history = replace(history, header={**history.header, **named})
         try:
             save_history(path, history)
-        except (TypeError, ValueError):  # JSON cannot represent every Python value
+        except TypeError, ValueError:  # JSON cannot represent every Python value
             shown = [
                 msgspec.structs.replace(
                     o, key=repr(o.key), value=repr(o.value), output=repr(o.output)

@@ -2,9 +2,8 @@
 
 from collections.abc import Hashable, Mapping, Sequence
 from itertools import compress
-from typing import TypeAlias
 
-Sources: TypeAlias = Sequence[Hashable] | Mapping[int, Hashable]
+type Sources = Sequence[Hashable] | Mapping[int, Hashable]
 """The node of each operation, or else its client, by its position in the history."""
 
 

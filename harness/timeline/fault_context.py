@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from math import inf
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from gong.checker import Counterexample, Model, Verdict
 from gong.checker.budget import Meter
@@ -21,8 +21,6 @@ from gong.harness.timeline.warnings import listed
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
-V = TypeVar("V", bound=Verdict)
-
 LISTED_MAX: Final = 6
 """The number of faults that an explanation lists."""
 _UNKNOWN_TIME: Final = (
@@ -31,7 +29,7 @@ _UNKNOWN_TIME: Final = (
 _ITEM: Final = "  - "
 
 
-def with_faults(
+def with_faults[V: Verdict](
     verdict: V,
     history: History,
     model: Model | None = None,

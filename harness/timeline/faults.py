@@ -93,7 +93,7 @@ class Fault:
     has_effect: bool = True
     """It is false if the disk has reported that the fault hit no operation."""
     leader_loss: LeaderLoss | None = None
-    parts: tuple["Fault", ...] = ()
+    parts: tuple[Fault, ...] = ()
     """The actions of a fault such as a storm, each under its own name."""
 
     @property

@@ -12,7 +12,7 @@ from functools import cached_property
 from itertools import chain, compress, count, pairwise
 from math import inf
 from operator import not_, sub
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.harness.timeline.availability import Availability, Service
 from gong.harness.timeline.load import Load, load_of
@@ -29,7 +29,6 @@ from gong.history.analysis import (
 )
 from gong.history.columns import OUTCOMES
 
-_T = TypeVar("_T")
 _Cell = tuple[str, str | None, int]
 """The name, the node and the index in `OUTCOMES` that some operations have in common."""
 
@@ -201,8 +200,8 @@ class Figures:
             latencies.sort()
         return cells
 
-    def _grouped(self, group_of: Callable[[_Cell], _T]) -> dict[_T, Performance]:
-        groups = defaultdict[_T, list[_Cell]](list)
+    def _grouped[T](self, group_of: Callable[[_Cell], T]) -> dict[T, Performance]:
+        groups = defaultdict[T, list[_Cell]](list)
         for cell in self._cells:
             groups[group_of(cell)].append(cell)
         return {group: self._performance(cells) for group, cells in groups.items()}

@@ -12,7 +12,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from itertools import compress, count
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.harness.timeline.access import TXN, Access, Accesses
 from gong.harness.timeline.answers import Refusal, refusal_test
@@ -22,8 +22,6 @@ from gong.history import Operation, Outcome
 from gong.history.analysis import (
     Timings,
 )
-
-_T = TypeVar("_T")
 
 
 class Responses:
@@ -121,7 +119,7 @@ class Responses:
         """The node of each operation, by its position in the history."""
         return column_of(self._timeline.history, "node")
 
-    def in_order(self, column: Sequence[_T]) -> Sequence[_T]:
+    def in_order[T](self, column: Sequence[T]) -> Sequence[T]:
         """Return the entries of a column of the history by the places of the requests."""
         positions = self._timeline.timings.positions
         if isinstance(positions, range):

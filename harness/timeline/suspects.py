@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from itertools import compress, count
 from math import inf, prod
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import visible
@@ -22,9 +22,9 @@ from gong.harness.timeline.warnings import listed
 from gong.history import Operation, Outcome, positions
 from gong.history.analysis import NS_PER_S, Timings
 
-Part: TypeAlias = Literal["shard", "node", "key"]
+type Part = Literal["shard", "node", "key"]
 _PARTS: Final[tuple[Part, ...]] = ("shard", "node", "key")
-_Set: TypeAlias = tuple[str, Hashable]
+type _Set = tuple[str, Hashable]
 """A kind of operation, and its shard, node or key."""
 
 _AT_END_S: Final = 2.0

@@ -12,13 +12,11 @@ from contextlib import contextmanager
 from functools import cache, partial
 from math import ceil
 from types import coroutine
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
 from gong.harness.virtual.supervised import is_supervised
-
-_T = TypeVar("_T")
 
 _OPTION: Final = 0x676F6E63
 """The option of `prctl` that the supervisor calls `kClientStalls`. Its commands follow."""
@@ -61,19 +59,19 @@ def client_thread() -> Iterator[None]:
         _libc().prctl(_OPTION, _MARK_THREAD, 0)
 
 
-def client_task(work: Awaitable[_T]) -> Awaitable[_T]:
+def client_task[T](work: Awaitable[T]) -> Awaitable[T]:
     """Let an operation on Trio or asyncio stall whenever it is resumed."""
     return _stalling(work.__await__()) if is_supervised() else work
 
 
 @coroutine
-def _stalling(work: Generator[Any, Any, _T]) -> Generator[Any, Any, _T]:
+def _stalling[T](work: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
     resume: Callable[[], object] = partial(work.send, None)
     while True:
         try:
             waits_for = resume()
         except StopIteration as end:
-            result: _T = end.value
+            result: T = end.value
             return result
         try:
             resume = partial(work.send, (yield waits_for))

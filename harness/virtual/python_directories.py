@@ -9,11 +9,11 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from operator import attrgetter
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from xxhash import xxh3_64_hexdigest
 
-Listings: TypeAlias = dict[str, dict[str, str]]
+type Listings = dict[str, dict[str, str]]
 """The entries of each directory. A module has the hash of its contents, and any other entry ""."""
 
 _CACHE: Final = "__pycache__"

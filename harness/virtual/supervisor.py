@@ -303,5 +303,5 @@ def read_report(path: Path) -> Report | None:
     try:  # a command line need not be UTF-8
         text = path.read_bytes().decode(errors="replace")
         return msgspec.json.decode(text, type=Report)
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         return None

@@ -11,11 +11,9 @@ from contextlib import suppress
 from mmap import mmap
 from pathlib import Path
 from types import coroutine
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from gong.harness.virtual.supervisor import Report
-
-_T = TypeVar("_T")
 
 _MARK_FILE: Final = Path("/dev/shm/gong-mark")  # noqa: S108 - the run has its own /dev/shm
 _HELPER: Final = re.compile(r" -S keeper\.py| -m gong\.harness\.|\((gong-|fusermount)")
@@ -31,13 +29,13 @@ def create_mark() -> None:
         _marks.append(mmap(file.fileno(), 1))
 
 
-def as_client(work: Coroutine[Any, Any, _T]) -> Awaitable[_T]:
+def as_client[T](work: Coroutine[Any, Any, T]) -> Awaitable[T]:
     """Count the CPU time of a coroutine as that of the clients."""
     return _marking(work, _marks[0]) if _marks else work
 
 
 @coroutine
-def _marking(work: Coroutine[Any, Any, _T], mark: mmap) -> Generator[Any, Any, _T]:
+def _marking[T](work: Coroutine[Any, Any, T], mark: mmap) -> Generator[Any, Any, T]:
     """Trio resumes a task only with `send`, even to cancel it."""
     sent = None
     while True:
@@ -45,7 +43,7 @@ def _marking(work: Coroutine[Any, Any, _T], mark: mmap) -> Generator[Any, Any, _
         try:
             waits_for = work.send(sent)
         except StopIteration as end:
-            result: _T = end.value
+            result: T = end.value
             return result
         finally:
             mark[0] -= 1

@@ -3,7 +3,6 @@
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
 
 from gong.checker.budget import sharing_memory
 from gong.harness.concurrency.futures import processors
@@ -12,16 +11,14 @@ from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.workers.local import run_in_child
 from gong.harness.workers.on_cluster import run_on
+lazy from gong.harness.workers.dask.workers import Workers
 
-if TYPE_CHECKING:  # Dask is optional
-    from gong.harness.workers.dask.workers import Workers
-
-Performer: TypeAlias = Callable[[Job, Path], Awaitable[RunResult]]
+type Performer = Callable[[Job, Path], Awaitable[RunResult]]
 """Performs a job, stores the run in this directory, and returns its result."""
 
 
 def place_runs(
-    workers: "Workers | None",
+    workers: Workers | None,
     jobs: int | None,
     *,
     shares_servers: bool,

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
 from math import inf
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 from gong.checker.counterexamples import Line
 from gong.checker.values import show
@@ -28,7 +28,7 @@ from gong.harness.workloads.load import require_one_argument
 from gong.history import Event, History, Ok, Operation, Outcome, Recorder
 from gong.history.analysis import NS_PER_S
 
-EffectGuarantee: TypeAlias = Literal["exactly once", "at least once", "at most once"]
+EffectGuarantee = Literal["exactly once", "at least once", "at most once"]
 
 LOST: Final = "lost effect"
 DUPLICATE: Final = "duplicate effect"
@@ -86,7 +86,7 @@ class Effects:
     id: Callable[[Operation], Any] | None
     other_sources: bool = False
     all_pages: bool = False
-    siblings: "tuple[Effects, ...]" = ()
+    siblings: tuple[Effects, ...] = ()
     """The invariants of the same workload whose requests add to the same list."""
 
     def __post_init__(self) -> None:
@@ -200,7 +200,7 @@ class Effects:
         else:
             try:
                 known = self.id(operation)
-            except (TypeError, AttributeError):  # as in `operation.output["id"]`
+            except TypeError, AttributeError:  # as in `operation.output["id"]`
                 if is_acknowledged:
                     raise
                 return None

@@ -20,7 +20,7 @@ from inspect import isfunction
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from gong.history import Response
 from gong.methods import signature_of
@@ -99,7 +99,7 @@ class Context:
     """A number for the next request that is unique and does not depend on other clients' requests.
     A load that numbers its values should prefer it to its own counter. See `per_client.seeded`."""
 
-    def only(self, clients: frozenset[int]) -> "Context":
+    def only(self, clients: frozenset[int]) -> Context:
         """Return a copy of the context that is restricted to these clients."""
         return Context(
             self.time,
@@ -117,7 +117,7 @@ class NotYet:
     until: float = inf
     """The time at which to call `next` again, unless a response arrives earlier. Infinity means
     that the load waits for a response."""
-    load: "Load | None" = None
+    load: Load | None = None
     """The load to continue with, if waiting changed it, for example by starting a timer."""
 
 
@@ -127,10 +127,10 @@ class Load(ABC):
     __slots__ = ()
 
     @abstractmethod
-    def next(self, context: Context) -> "Step":
+    def next(self, context: Context) -> Step:
         """Return a request with the load that follows it, `NotYet`, or None at the end."""
 
-    def update(self, answered: Answered, context: Context) -> "Load":
+    def update(self, answered: Answered, context: Context) -> Load:
         """Return the load that follows a response. The request may belong to another load."""
         return self
 
@@ -139,8 +139,8 @@ class LoadError(Exception):
     """A load waits for a response while no request is in flight, or breaks its contract."""
 
 
-Step: TypeAlias = tuple[Request, Load] | NotYet | None
-Source: TypeAlias = Load | Request | Callable[[Context], Request]
+type Step = tuple[Request, Load] | NotYet | None
+type Source = Load | Request | Callable[[Context], Request]
 """What combinators accept as a load. A request is sent once, and a function is called for each
 request of an endless load."""
 

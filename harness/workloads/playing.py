@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from math import isinf
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 import trio
 
@@ -29,7 +29,7 @@ from gong.harness.workloads.load import (
 )
 from gong.history import Fail, Ok, Response
 
-Worker: TypeAlias = Callable[[Request], Awaitable[Response]]
+type Worker = Callable[[Request], Awaitable[Response]]
 """A client. It records the invocation just before sending and the response just after receiving it,
 and returns the response: `Ok`, `Fail` or `Info`. An exception is a bug, and ends `play`."""
 
@@ -45,7 +45,7 @@ class Played:
     """The number of requests dropped because no client was free in time. See `open_loop`."""
     keys: dict[Any, None] = field(default_factory=dict)
     """The keys that were used, in order of first use, for the final reads. None counts as a key."""
-    latencies_s: "array[float]" = field(default_factory=lambda: array("d"))
+    latencies_s: array[float] = field(default_factory=lambda: array("d"))
     """The time from each request's intended start to its response, in order of response."""
     keeps_latencies: bool = True
     """Without the latencies, the memory use does not grow with the number of requests."""

@@ -5,7 +5,7 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from gong.checker import Model, ModelError, model_of
 from gong.harness.timeline.access import Accesses
@@ -24,9 +24,9 @@ from gong.harness.workloads.load import (
 from gong.harness.workloads.order import all_ok
 from gong.history import History
 
-Invariant: TypeAlias = Callable[[History], object]
+type Invariant = Callable[[History], object]
 """A function that yields `(operation, message)` for each violation in a history, or asserts."""
-Reads: TypeAlias = Load | Request | Iterable[Request]
+type Reads = Load | Request | Iterable[Request]
 """Final reads. Plain requests are repeated until they succeed."""
 
 _NAME: Final = re.compile(r"\w[\w.-]{0,99}")

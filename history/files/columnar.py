@@ -11,7 +11,7 @@ If gong was built without a compiler, the Python readers read everything.
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, BinaryIO, Final, TypeVar, overload
+from typing import TYPE_CHECKING, BinaryIO, Final, overload
 
 import msgspec
 from msgspec.structs import replace
@@ -22,17 +22,13 @@ from gong.history.event import Value
 from gong.history.files.lines import LINE_BYTES_MAX, decoded_lines
 from gong.history.history import Watch
 from gong.history.operation import Operation
+lazy from gong.history._native import Reader
 
 IS_NATIVE: Final = find_spec("gong.history._native") is not None
 """Whether this build has native readers. If they exist but fail to load, that is an error."""
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.history._native import columns_of as _columns_of
-
-if TYPE_CHECKING:
-    from gong.history._native import Reader
-
-T = TypeVar("T")
 
 _LIST: Final = 1
 """`TextKind::list` in `native/values.hpp`."""
@@ -119,7 +115,7 @@ def start_of(file: BinaryIO) -> int | None:
     return file.tell() if IS_NATIVE and file.seekable() else None
 
 
-def feed_all(reader: "Reader", file: BinaryIO) -> bool:
+def feed_all(reader: Reader, file: BinaryIO) -> bool:
     """Feed the rest of `file` to `reader`; return False if the reader gave up."""
     line_bytes = 0
     while chunk := file.read(_CHUNK_BYTES):
@@ -130,8 +126,8 @@ def feed_all(reader: "Reader", file: BinaryIO) -> bool:
     return True
 
 
-def read_into(
-    reader: "Reader",
+def read_into[T](
+    reader: Reader,
     file: BinaryIO,
     decoder: msgspec.json.Decoder[T],
     *,

@@ -1,6 +1,5 @@
 """Decompress a stream, by its content and whatever its name is."""
 
-import sys
 from importlib import import_module
 from typing import IO, Final, cast
 
@@ -8,7 +7,7 @@ _MODULES: Final = {
     b"\x1f\x8b": "gzip",
     b"BZh": "bz2",
     b"\xfd7zXZ\0": "lzma",
-    b"\x28\xb5\x2f\xfd": "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd",
+    b"\x28\xb5\x2f\xfd": "compression.zstd",
 }
 """The module for each signature. Only a compressed file pays for the import."""
 
@@ -30,6 +29,6 @@ def damage_errors(*more: type[Exception]) -> tuple[type[Exception], ...]:
     """Return `more` and what damaged data raises, apart from an `OSError` without a number."""
     import lzma  # noqa: PLC0415 - only after an error
     import zlib  # noqa: PLC0415
+    from compression import zstd  # noqa: PLC0415
 
-    zstd = import_module(_MODULES[b"\x28\xb5\x2f\xfd"])
     return EOFError, zlib.error, lzma.LZMAError, zstd.ZstdError, *more

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from typing import Any, BinaryIO, Final, TypeVar
+from typing import Any, BinaryIO, Final
 
 import msgspec
 
@@ -11,8 +11,6 @@ from gong.history.errors import HistoryError, Torn, TruncatedFile, Unterminated
 from gong.history.files.opening import not_utf8
 from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
 from gong.history.values import shown
-
-T = TypeVar("T")
 
 LINE_BYTES_MAX: Final = 1 << 28
 """A guess, larger than any value that a client would write."""
@@ -23,7 +21,7 @@ _CONSTANTS: Final = re.compile(rb'("(?:[^"\\]++|\\.)*+"?)|-?Infinity|NaN', re.DO
 """Matches Python's constants, and captures in group 1 the strings, which may contain them."""
 
 
-def decoded_lines(
+def decoded_lines[T](
     lines: Iterable[tuple[int, bytes]],
     decoder: msgspec.json.Decoder[T],
     *,
@@ -122,7 +120,7 @@ def without_constants(text: bytes) -> bytes:
     return _CONSTANTS.sub(lambda found: found[1] or b"null", text)
 
 
-def _with_non_finite(
+def _with_non_finite[T](
     line: bytes, decode: Callable[[bytes], T], non_finite: Callable[[str], float]
 ) -> T:
     """Decode a line that is strict JSON apart from Python's constants."""

@@ -83,7 +83,7 @@ def _read_as_json(file: BinaryIO, source: str | None) -> History | None:
             if not lines.tell() and read_natively(BytesIO(text), source, NAME) is None:
                 return None  # before the rest of the file is converted in vain
             lines.write(text)
-    except (HistoryError, TypeError, ValueError, OverflowError):  # the other way words the error
+    except HistoryError, TypeError, ValueError, OverflowError:  # the other way words the error
         return None
     lines.seek(0)
     history = read_natively(lines, source, NAME)

@@ -106,7 +106,7 @@ def plain_value(text: str, kept: Collection[str]) -> Any:  # noqa: ANN401 - JSON
             value = _SPELLED.decode(text)
             return _mapped(value, lambda word: str(word) if word in kept else float(word))
         return msgspec.json.decode(text)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return _CONSTANTS.get(text, text)
 
 

@@ -134,7 +134,7 @@ def _in_lines(file: BinaryIO, format: str, watch: Watch) -> list[tuple[int, Any]
         if _WANTED.search(lower) or (b"watch" in lower and not _OK_EVENT.search(lower)):
             try:
                 record = edn.read_one(text.decode()) if format == EDN else msgspec.json.decode(text)
-            except (ValueError, HistoryError):
+            except ValueError, HistoryError:
                 return None
             if _first(_with_plain_names(record), (*PROCESS, "history")) is None:  # or the header
                 return None

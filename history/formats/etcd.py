@@ -8,7 +8,7 @@ A report is a directory with a folder `client-N` for each client, which holds `o
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import msgspec
 from msgspec import Struct, field
@@ -34,8 +34,6 @@ _SKIPPED: Final = {
     "defragment": "defragmentations",
     "compact": "compactions",
 }
-
-_T = TypeVar("_T")
 
 
 class _Go(Struct, rename="pascal", frozen=True):
@@ -217,7 +215,7 @@ def read(directory: Path) -> History:
     )
 
 
-def _records(directory: Path, pattern: str, kind: type[_T]) -> Iterator[tuple[str, int, _T]]:
+def _records[T](directory: Path, pattern: str, kind: type[T]) -> Iterator[tuple[str, int, T]]:
     decode = msgspec.json.Decoder(kind).decode
     for path in sorted(directory.glob(pattern)):
         name = f"{path.parent.name}/{path.stem}"

@@ -14,7 +14,7 @@ from dataclasses import replace
 from io import BytesIO
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, Final
+from typing import Any, BinaryIO, Final
 
 import msgspec
 from msgspec import structs
@@ -33,9 +33,7 @@ from gong.history.schema.header import Records, is_header
 from gong.history.schema.keyed import has_keys
 from gong.history.schema.readings import split
 from gong.history.values import shown
-
-if TYPE_CHECKING:
-    from gong.history.schema.mapping import FieldMap
+lazy from gong.history.schema.mapping import FieldMap
 
 EDN: Final = "jepsen-edn"
 _CBOR: Final = "cbor"
@@ -94,7 +92,7 @@ class ExtraFields:
         source: Source,
         file: BinaryIO,
         format: str,  # noqa: A002
-        mapping: "FieldMap | None" = None,
+        mapping: FieldMap | None = None,
     ) -> None:
         """`file` is the opened `source`, positioned at its beginning."""
         self.format = format
@@ -214,7 +212,7 @@ def _in_lines(file: BinaryIO, format: str, lines: Sequence[int]) -> Records:  # 
                 if format == EDN
                 else [_RECORDS.decode(text)]
             )
-        except (ValueError, HistoryError):
+        except ValueError, HistoryError:
             return
         if not isinstance(record, dict):
             return
@@ -226,7 +224,7 @@ def records_of(
     format: str,  # noqa: A002
     source: str,
     warnings: list[str],
-    mapping: "FieldMap | None" = None,
+    mapping: FieldMap | None = None,
 ) -> Records:
     """Return all records of a file, each with its line. Only JSON and CSV take a `mapping`."""
     from gong.history.formats import (  # noqa: PLC0415 - not needed to load
@@ -295,7 +293,7 @@ def read_rewritten(
     *,
     source: str,
     keyed: bool | None,
-    mapping: "FieldMap | None",
+    mapping: FieldMap | None,
 ) -> History:
     """Read a history through `mapping`, or in which `key_fields` together name the object.
 

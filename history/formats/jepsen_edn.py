@@ -123,7 +123,7 @@ def _read_natively(file: BinaryIO, source: str | None, unread: IgnoredFields) ->
             for _, event in _events(edn.read_all(text.decode(), first_line=line), source=source)
             if isinstance(event.process, str)
         ]
-    except (HistoryError, UnicodeDecodeError):
+    except HistoryError, UnicodeDecodeError:
         return None
     native = reader.take_columns()
     history = History(

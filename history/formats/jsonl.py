@@ -140,7 +140,7 @@ def read_natively(file: BinaryIO, source: str | None, format: str) -> History | 
     )
 
 
-def _annotations(reader: "EventReader") -> list[Event]:
+def _annotations(reader: EventReader) -> list[Event]:
     """The events that are not those of clients, which the native reader leaves to Python."""
     lines = reader.annotations()
     if not lines:
@@ -156,7 +156,7 @@ def _annotations(reader: "EventReader") -> list[Event]:
 def _record_in(line: bytes) -> Record:
     try:
         return _OBJECTS.decode(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}  # the reader reports what is wrong
 
 
@@ -189,7 +189,7 @@ class Writer:
         return self._encode is not _as_line
 
     @classmethod
-    def create(cls, path: str | Path) -> "Writer":
+    def create(cls, path: str | Path) -> Writer:
         """Create a new file. An existing file may hold a history, so it is never overwritten."""
         if Path(path).suffix != CBOR_SUFFIX:
             return cls(Path(path).open("xb", buffering=0))

@@ -75,7 +75,7 @@ def load(
     return marked(parts[0])
 
 
-def _mapping(fields: Mapping[str, str] | None, *, files: int) -> "FieldMap | None":
+def _mapping(fields: Mapping[str, str] | None, *, files: int) -> FieldMap | None:
     if not fields:
         return None
     from gong.history.schema.mapping import FieldMap  # noqa: PLC0415 - if asked
@@ -88,7 +88,7 @@ def _load_one(
     format: str,  # noqa: A002 - as in `load`
     keyed: bool | None,
     key_fields: Sequence[str],
-    mapping: "FieldMap | None",
+    mapping: FieldMap | None,
 ) -> History:
     if isinstance(path, str | os.PathLike) and os.path.isdir(path):  # noqa: PTH112 - it never raises
         if (file_path := history_in(Path(path))) is None:
@@ -129,7 +129,7 @@ def _load_one(
     return history
 
 
-def _name_of_format(file: BinaryIO, given: str, mapping: "FieldMap | None") -> str:
+def _name_of_format(file: BinaryIO, given: str, mapping: FieldMap | None) -> str:
     if given != AUTO and given not in FORMAT_NAMES:
         known = ", ".join((AUTO, *FORMAT_NAMES))
         raise HistoryError(f"unknown format {given!r}, expected one of {known}")

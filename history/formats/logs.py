@@ -1,15 +1,13 @@
 """Shared code for other tools' line-based formats, in which line order is the order of events."""
 
 from collections.abc import Callable, Iterator
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 from gong.history.errors import HistoryError
 from gong.history.event import Event
 from gong.history.files.lines import torn_line, unterminated_line
 from gong.history.formats.text import decoded, read_rest
 from gong.history.history import History, history_of
-
-T = TypeVar("T")
 
 Events = Callable[[str, str | None, list[str]], Iterator[tuple[int, Event]]]
 """A parser: it takes the text, its source and a list for warnings, and yields (line, event)."""
@@ -24,7 +22,7 @@ def read_log(file: BinaryIO, events: Events, *, format: str, source: str | None)
     )  # fmt: skip
 
 
-def parsed_lines(
+def parsed_lines[T](
     text: str, parse: Callable[[str], T | None], source: str | None, warnings: list[str]
 ) -> Iterator[tuple[int, T]]:
     """Yield what `parse` makes of each line, unless that is None. It raises HistoryError for a bad one.

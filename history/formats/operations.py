@@ -32,7 +32,7 @@ def recognises(head: str) -> bool:
             return False
         try:
             record = msgspec.json.decode(line, type=Record)
-        except (msgspec.DecodeError, RecursionError):
+        except msgspec.DecodeError, RecursionError:
             return False  # longer than the head; the event reader also reads this format
         if "history" not in record:
             return is_finished(record)

@@ -53,7 +53,7 @@ def records(path: Source) -> Iterator[tuple[int, Any]]:
         log_note(f"{source}: {warning}")
 
 
-def records_in(path: Source, warnings: list[str]) -> Generator[tuple[int, Any], None, None]:
+def records_in(path: Source, warnings: list[str]) -> Generator[tuple[int, Any]]:
     """Yield what `records` does, and only add the doubts and notes about the file to `warnings`."""
     if isinstance(path, str | os.PathLike) and Path(path).is_dir():
         path = history_in(Path(path)) or path

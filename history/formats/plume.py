@@ -23,7 +23,7 @@ NAME: Final = "plume"
 
 _ABORTED: Final = b"-1"
 
-# Python before 3.11.5 can consume a partial match of a possessive group, so this one is bounded.
+# The group is bounded, because each repetition keeps memory for backtracking.
 _RUN: Final = re.compile(
     rb"[rw]\(N,N(,(N),(N)\)\n)(?:[rw]\(N,N\1){0,999}|.*\n".replace(b"N", rb"(?:-?[1-9]\d{0,19}+|0)")
 )

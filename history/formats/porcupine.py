@@ -68,7 +68,7 @@ def _first_object(head: str) -> Record:
         return {}
     try:
         found = msgspec.json.decode(without_constants(text[: end_of(text, 0)]))
-    except (ValueError, RecursionError):  # the other formats report that
+    except ValueError, RecursionError:  # the other formats report that
         return {}
     return dict(found)
 

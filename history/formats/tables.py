@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import chain, compress, islice, repeat
-from typing import TYPE_CHECKING, Any, BinaryIO, Final
+from typing import Any, BinaryIO, Final
 
 import msgspec
 
@@ -23,9 +23,7 @@ from gong.history.history import History
 from gong.history.marks import FLAGS
 from gong.history.schema import fields
 from gong.history.schema.fields import Record
-
-if TYPE_CHECKING:
-    from gong.history.schema.mapping import FieldMap
+lazy from gong.history.schema.mapping import FieldMap
 
 NAME: Final = "csv"
 
@@ -78,7 +76,7 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
 
 
 def records_of(
-    file: BinaryIO, *, source: str | None, warnings: list[str], mapping: "FieldMap | None" = None
+    file: BinaryIO, *, source: str | None, warnings: list[str], mapping: FieldMap | None = None
 ) -> Iterator[tuple[int, Record]]:
     """Return the rows below the header, each with its line. `mapping` only decides their types."""
     text = decoded(read_rest(file, source), source)
@@ -185,9 +183,7 @@ def _rows(text: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
         raise HistoryError(f"invalid CSV: {why}", line) from why
 
 
-def _records(
-    text: str, header: _Header, mapping: "FieldMap | None"
-) -> Iterator[tuple[int, Record]]:
+def _records(text: str, header: _Header, mapping: FieldMap | None) -> Iterator[tuple[int, Record]]:
     """Yield the records. A cell's type depends on all rows, so parse twice instead of storing them."""
     names = header.names
     columns = [(column, name) for column, name in enumerate(names) if name]
@@ -212,7 +208,7 @@ def _body(text: str, header: _Header) -> Iterator[tuple[int, list[str]]]:
 
 
 def _meanings(
-    header: _Header, rows: Iterator[tuple[int, list[str]]], mapping: "FieldMap | None"
+    header: _Header, rows: Iterator[tuple[int, list[str]]], mapping: FieldMap | None
 ) -> Sequence[Mapping[str, Any]]:
     """Return, for each column, a map from the text of a cell to its value."""
     sorts = [_sort(mapping.name_of(name) if mapping else name) for name in header.names]

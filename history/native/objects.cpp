@@ -26,14 +26,8 @@ constexpr Word kMisfit = 16;  // an unused word that marks a value without an en
 // has nine integers, and passing optionals took a third of the time.
 inline std::int64_t time_of(nb::handle object) {
   [[maybe_unused]] auto* const number = reinterpret_cast<PyLongObject*>(object.ptr());
-#if defined(Py_LIMITED_API)
-  // The stable ABI hides the layout of objects, here and below.
-#elif PY_VERSION_HEX >= 0x030C0000
+#ifndef Py_LIMITED_API  // the stable ABI hides the layout of objects, here and below
   if (PyUnstable_Long_IsCompact(number)) return PyUnstable_Long_CompactValue(number);
-#else
-  if (Py_SIZE(number) == 0) return 0;
-  if (Py_SIZE(number) == 1) return number->ob_digit[0];
-  if (Py_SIZE(number) == 2) return std::int64_t{number->ob_digit[1]} << PyLong_SHIFT | number->ob_digit[0];
 #endif
   int overflow = 0;
   const long long value = PyLong_AsLongLongAndOverflow(object.ptr(), &overflow);

@@ -47,7 +47,7 @@ class Signature:
         self._method = method
         try:
             self._signature = signature_of(method)
-        except (TypeError, ValueError):  # many built-in methods have no signature
+        except TypeError, ValueError:  # many built-in methods have no signature
             self._signature = signature_of(lambda *_arguments, **_named: None)
         self.parameters: Final = {
             name: one

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from functools import partial, wraps
 from inspect import iscoroutinefunction
 from pathlib import Path
-from typing import Any, Final, Generic, Protocol, TypeVar, cast
+from typing import Any, Final, Protocol, cast
 
 from msgspec import UNSET, UnsetType, structs
 
@@ -40,8 +40,6 @@ from gong.history.typed_values import name_of_class
 from gong.methods import methods_for, operations_of
 from gong.outside_state import OutsideState, first_seen
 
-T = TypeVar("T")
-
 
 class Named(Protocol):
     """A model. This protocol avoids importing the checker's `Model`."""
@@ -51,12 +49,12 @@ class Named(Protocol):
         """The model's name, as given to `--model`."""
 
 
-def record(
+def record[T](
     target: T,
     methods: Mapping[str, str | Call] | type,
     *,
     clock: Callable[[], int] = time.perf_counter_ns,
-) -> "Recording[T]":
+) -> Recording[T]:
     """Wrap an object so that calls of `methods` on `recording.object` are recorded.
 
     Other methods are forwarded without being recorded, and the verdict names them. The object may be the
@@ -84,7 +82,7 @@ def record(
     return Recording(target, methods, clock=clock)
 
 
-class Recording(Generic[T]):
+class Recording[T]:
     """A recorded object and its history. A recording can be passed directly to `gong.check`."""
 
     has_times: Final = True
@@ -305,7 +303,7 @@ def _are_plain(methods: Mapping[str, str | Call]) -> bool:
     return all(isinstance(how, MethodCall) and how.f == name for name, how in methods.items())
 
 
-def _received(
+def _received[T](
     target: T,
     methods: Mapping[str, str | Call],
     clock: Callable[[], int],

@@ -18,7 +18,7 @@ from collections.abc import Callable, Mapping
 from copy import deepcopy
 from pathlib import Path
 from types import TracebackType
-from typing import Any, BinaryIO, Final, Self, TypeVar
+from typing import Any, BinaryIO, Final, Self
 
 from msgspec import UNSET, UnsetType
 
@@ -29,9 +29,6 @@ from gong.history.pairing import NEMESIS, describe_process
 from gong.history.python_calls import PythonCall
 from gong.history.rich_values import snapshot_of
 from gong.history.values import PLAIN, check_value
-
-ResponseT = TypeVar("ResponseT", bound=Response)
-
 
 _UNANSWERED: Final = "the operation ended without a recorded outcome"
 
@@ -193,7 +190,7 @@ class Recorder:
         """Record a fault or its end, such as `kill` or `restart`. Reports show it as a band."""
         return self.annotate(NEMESIS, f, value, node=node)
 
-    def client(self, name: str | None = None) -> "RecordedClient":
+    def client(self, name: str | None = None) -> RecordedClient:
         """Return a new client for one thread or task. It manages its own process ID."""
         return RecordedClient(self, name)
 
@@ -223,7 +220,7 @@ class Recorder:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _respond(
+    def _respond[ResponseT: Response](
         self,
         kind: type[ResponseT],
         invocation: Invocation,
@@ -332,7 +329,7 @@ class RecordedClient:
         *,
         key: Value | UnsetType = UNSET,
         node: str | None = None,
-    ) -> "RecordedOperation":
+    ) -> RecordedOperation:
         """Record an invocation. Use the result in a `with` block, and record the outcome in it."""
         invocation = self._recorder.invoke(self.process, f, value, key=key, node=node)
         return RecordedOperation(self, self._recorder, invocation)

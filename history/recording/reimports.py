@@ -1,7 +1,7 @@
 """Notice workers that record into a copy of a recording which nobody reads.
 
-A worker of `multiprocessing` that is not forked imports the user's modules again, as it does by default from
-Python 3.14 on. A recording in a module's variable or a cache is then created again, and the main process would
+A worker of `multiprocessing` that is not forked imports the user's modules again, which is the default.
+A recording in a module's variable or a cache is then created again, and the main process would
 check a history without the worker's operations.
 
 Invariant: a worker has an empty marker on disk while it has made calls that it has not read. The main process

@@ -5,7 +5,7 @@ from typing import Final
 
 from gong.history.event import Stamp
 
-_current: Final[ContextVar["StampSlot | None"]] = ContextVar("stamp", default=None)
+_current: Final[ContextVar[StampSlot | None]] = ContextVar("stamp", default=None)
 
 
 def set_stamp(number: int, *, shard: int | str = 0) -> None:

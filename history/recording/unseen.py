@@ -10,6 +10,7 @@ from collections import ChainMap, Counter, UserDict, UserList, deque
 from collections.abc import Iterable, Sequence
 from datetime import date, timedelta
 from enum import Enum
+from gc import get_referents
 from hashlib import sha256
 from itertools import islice
 from numbers import Number
@@ -30,8 +31,6 @@ from gong.introspection.ownership import is_users_module
 from gong.introspection.parts import (
     attributes_of,
     dictionary_of,
-    get_referents,
-    hidden_dictionaries,
     parts_of,
 )
 
@@ -253,7 +252,7 @@ def _refers_to(target: object, part: object) -> bool:
     wanted = [id(one) for one in (part, dictionary_of(part)) if one is not None]
     seen, level = {id(target): target}, [target]
     while level and seen.keys().isdisjoint(wanted):
-        referents = get_referents(*level) + hidden_dictionaries(level)
+        referents = get_referents(*level)
         new = {id(one): one for one in referents if id(one) not in seen}
         seen |= new
         level = [one for one in new.values() if not issubclass(type(one), _CODE)]

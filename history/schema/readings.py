@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from copy import copy
 from dataclasses import replace
 from itertools import chain, islice
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from msgspec import structs
 
@@ -29,7 +29,6 @@ _MAY_BE_KEYED: Final = (
     "pass --keyed if each key is a separate object, or --no-keyed if not"
 )
 
-_Given = TypeVar("_Given")
 
 Choice = Callable[[History, History], bool | None]
 """It gets the whole and the split reading. It returns whether the values have keys, or None if both fit."""
@@ -81,19 +80,19 @@ def marked(history: History) -> History:
     return linked(history, history.other_reading, _Unconfirmed) if _is_open(history) else history
 
 
-def settled(given: _Given, choose: Choice) -> _Given:
+def settled[Given](given: Given, choose: Choice) -> Given:
     """Return a history or its operations in the chosen reading. Without a choice, both remain."""
     if isinstance(given, Iterator):
         # Any other iterator is left to the check, which reads it within the limits of its budget.
         first = list(islice(given, 1))
         rest = chain(first, given)
-        given = cast("_Given", list(rest) if _are_marked(first) else rest)
+        given = cast("Given", list(rest) if _are_marked(first) else rest)
     if isinstance(given, History):
-        return cast("_Given", _settled(given, choose))
+        return cast("Given", _settled(given, choose))
     if not isinstance(given, Sequence):
         return given
     history = _settled(History(operations=given), choose)
-    return cast("_Given", history if history.other_reading else history.operations)
+    return cast("Given", history if history.other_reading else history.operations)
 
 
 def _settled(history: History, choose: Choice) -> History:

@@ -163,5 +163,5 @@ def _decoded(text: Value) -> Value:
         return text
     try:
         return msgspec.json.decode(text)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return text

@@ -33,7 +33,7 @@ _CLOCKS: Final = {"time": fields.TIME, "call": fields.CALL, "return": fields.RET
 
 
 @cache
-def spellings() -> "Spellings":
+def spellings() -> Spellings:
     """The table; only for a build with native readers."""
     parts = {name: (part, 0) for part, names in _PARTS.items() for name in names}
     for part, names in _CLOCKS.items():

@@ -9,9 +9,7 @@ runs them without an event loop.
 import threading
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any, Protocol, TypeVar, cast
-
-T = TypeVar("T")
+from typing import Any, Protocol, cast
 
 Disarm = Callable[[BaseException | None], bool]
 """Takes the exception that ends a block, and returns whether only the signal has caused it."""
@@ -136,7 +134,7 @@ class BlockingCaller(Caller):
         return False
 
 
-def finish(coroutine: Coroutine[Any, Any, T]) -> T:
+def finish[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine of a blocking caller, and return its result."""
     try:
         coroutine.send(None)

@@ -5,7 +5,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from functools import wraps
 from types import TracebackType
-from typing import Generic, ParamSpec, TypeVar, cast
+from typing import cast
 
 import trio
 
@@ -14,14 +14,9 @@ from gong.node.bridge.callers import BlockingCaller, Caller, finish
 from gong.node.bridge.proxies import Blocking, Proxy
 from gong.node.bridge.thread import TrioThread
 
-P = ParamSpec("P")
-T = TypeVar("T")
-ProxyT = TypeVar("ProxyT", bound=Proxy)
-BlockingT = TypeVar("BlockingT", bound=Blocking)
-
 
 @dataclass(eq=False)
-class Opening(Generic[T, BlockingT]):
+class Opening[T, BlockingT: Blocking]:
     """Opens an object once: with `async with` under Trio or asyncio, or with a plain `with`."""
 
     manager: AbstractAsyncContextManager[T]
@@ -62,7 +57,7 @@ class Opening(Generic[T, BlockingT]):
         assert self._block is not None
         finish(self._block.exit(error))
 
-    async def _enter(self, caller: Caller, proxy: type[ProxyT]) -> ProxyT:
+    async def _enter[ProxyT: Proxy](self, caller: Caller, proxy: type[ProxyT]) -> ProxyT:
         if self._block is not None:
             raise RuntimeError(f"this {self.name} has already been opened")
         thread = TrioThread(self.name, caller, closed=self.closed, cut_short=self.cut_short)
@@ -75,7 +70,7 @@ class Opening(Generic[T, BlockingT]):
             raise
 
 
-def bridged(
+def bridged[BlockingT: Blocking, **P, T](
     name: str, blocking: type[BlockingT], *, closed: type[Exception], cut_short: type[Exception]
 ) -> Callable[[Callable[P, AbstractAsyncContextManager[T]]], Callable[P, Opening[T, BlockingT]]]:
     """Make a function that returns a context manager for Trio return an `Opening` instead."""

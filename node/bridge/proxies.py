@@ -6,16 +6,13 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Generator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager
 from functools import partial, wraps
 from inspect import iscoroutinefunction, isroutine
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Self
 
 import trio
 
 from gong.node.bridge.blocks import Block
 from gong.node.bridge.callers import BlockingCaller, finish
 from gong.node.bridge.thread import Job, TrioThread
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class Owned:
@@ -71,7 +68,7 @@ class Blocking(Proxy):
         return _BlockingManager(_timeout(seconds), self._thread)
 
 
-def blocking_form(
+def blocking_form[**P, T](
     method: Callable[Concatenate[Any, P], Awaitable[T]],
 ) -> Callable[Concatenate[Any, P], T]:
     """Declare an async method of the target in a subclass of `Proxy`, with its blocking type."""
@@ -79,7 +76,7 @@ def blocking_form(
     return declared
 
 
-def same_form(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], T]:
+def same_form[**P, T](method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], T]:
     """Declare an ordinary method of the target in a subclass of `Proxy`."""
 
     @wraps(method)

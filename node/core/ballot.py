@@ -14,7 +14,7 @@ class Ballot(NamedTuple):
     def __str__(self) -> str:
         return f"{self.round}.{self.replica}"
 
-    def next_for(self, replica: ReplicaId) -> "Ballot":
+    def next_for(self, replica: ReplicaId) -> Ballot:
         """The smallest ballot of `replica` in a round above this one."""
         return Ballot(self.round + 1, replica)
 

@@ -14,7 +14,7 @@ must wait for an fsync.
 
 from dataclasses import dataclass
 from enum import Enum
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from msgspec import Struct
 
@@ -32,11 +32,8 @@ from gong.node.types import (
     WireStruct,
 )
 
-MessageT = TypeVar("MessageT")
-RecordT = TypeVar("RecordT")
 
-
-class Received(Struct, Generic[MessageT], frozen=True):
+class Received[MessageT](Struct, frozen=True):
     """A message arrived: from a peer, or from this replica's own disk (`sender` is itself)."""
 
     sender: ReplicaId
@@ -139,7 +136,7 @@ Input = Tick | Propose | Withdraw | Read | Transfer | Reconfigure | SnapshotSave
 """The events other than messages that `Core.step` accepts."""
 
 
-class Envelope(Struct, Generic[MessageT], frozen=True):
+class Envelope[MessageT](Struct, frozen=True):
     """A message and its recipient, which may be the sender itself."""
 
     to: ReplicaId
@@ -197,7 +194,7 @@ class LeaderHint(NamedTuple):
 # Not frozen: each slot produces several of these, and freezing this many fields makes construction
 # five times slower.
 @dataclass(slots=True, kw_only=True)
-class Ready(Generic[MessageT, RecordT]):
+class Ready[MessageT, RecordT]:
     """Work left for the driver. Carry it out in field order."""
 
     records: tuple[RecordT, ...] = ()
@@ -286,7 +283,7 @@ class Status:
     """
 
 
-class Core(Protocol[MessageT, RecordT]):
+class Core[MessageT, RecordT](Protocol):
     """A protocol as a deterministic state machine.
 
     A core may also have the property `idle_ticks`: the number of coming ticks that will cause no

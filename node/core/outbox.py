@@ -1,15 +1,12 @@
 """Collect the work that a core produces until the driver takes it as a `Ready`."""
 
 from collections.abc import Iterable
-from typing import Generic
 
 from gong.node.core.interface import (
     Chosen,
     Envelope,
     LeaderHint,
-    MessageT,
     Ready,
-    RecordT,
     Refusal,
     Refused,
     Snapshot,
@@ -18,7 +15,7 @@ from gong.node.core.interface import (
 from gong.node.types import Command, Query, ReplicaId, ReplicaInfo
 
 
-class Outbox(Generic[MessageT, RecordT]):
+class Outbox[MessageT, RecordT]:
     """One append-only list or value for each field of `Ready`; emptied by `take`.
 
     All components of a core share one outbox, which preserves the order of their output.

@@ -85,7 +85,7 @@ class Proposal(Owned):
     """A handle for a started proposal. `wait` may be called at any time, and more than once."""
 
     request: str
-    _log: "ReplicatedLog"
+    _log: ReplicatedLog
     settled: trio.Event = field(default_factory=trio.Event)
     """Set when the outcome is known, or when the log is closed without an outcome."""
     _entry: LogEntry | None = None

@@ -7,7 +7,7 @@ had when it began, even if another task then changes them.
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from functools import partial, wraps
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from gong.node.bridge import Blocking, Opening, Proxy, blocking_form
 from gong.node.bridge.callers import BlockingCaller
@@ -18,9 +18,6 @@ from gong.node.replicated.caller import Call
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.member import Callee, Lead, Member
 from gong.node.replicated.methods import BlockingMethods, Methods
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 def bridged_methods(
@@ -50,7 +47,7 @@ class _MemberProxy(Proxy):
         vars(self).update(bridged_methods(host.calls, perform, thread))
 
 
-class BlockingMember(_MemberProxy, Blocking, Generic[T]):
+class BlockingMember[T](_MemberProxy, Blocking):
     """A `Member` whose methods block, created by `with open_replicated(...)`."""
 
     me: int
@@ -65,7 +62,7 @@ class BlockingMember(_MemberProxy, Blocking, Generic[T]):
     leading: Callable[[], AbstractContextManager[Lead]]
 
 
-def bridged_member(
+def bridged_member[**P, T](
     function: Callable[Concatenate[type, P], AbstractAsyncContextManager[Member]],
 ) -> Callable[Concatenate[type[T], P], Opening[Member, BlockingMember[T]]]:
     """Like `gong.node.bridge.bridged`, but `BlockingMember.object` gets the type of the class."""

@@ -16,11 +16,9 @@ from contextlib import suppress
 from contextvars import ContextVar
 from functools import _lru_cache_wrapper, cached_property, wraps
 from types import FunctionType
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from gong.methods import signature_of
-
-_T = TypeVar("_T")
 
 
 def outside_caches(kind: type) -> dict[Any, str]:
@@ -120,7 +118,7 @@ def _reference(instance: object) -> Callable[[], object]:
     return lambda: instance
 
 
-def noting(work: Callable[[], _T]) -> tuple[_T, list[Filled]]:
+def noting[T](work: Callable[[], T]) -> tuple[T, list[Filled]]:
     """Return the result of `work`, and the cached properties that it has left filled.
 
     Those that no snapshot would have are forgotten.

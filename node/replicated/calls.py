@@ -171,7 +171,7 @@ class Calls:
         """Return the outcome that raises a copy of `error`."""
         try:
             return _RAISED + self._exceptions.encode(error, place)
-        except (NotEncodable, RecursionError, MemoryError):
+        except NotEncodable, RecursionError, MemoryError:
             problem = f"{place} raised a {type(error).__name__} that cannot be encoded"
             return _RAISED + self._exceptions.encode(NotEncodable(problem), "")
 

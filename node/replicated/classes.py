@@ -108,8 +108,8 @@ def _lock(is_held: bool) -> LockType:
     return lock
 
 
-def _require_released(lock: Any) -> None:  # noqa: ANN401 - the stubs lack its method
-    if lock._is_owned():  # noqa: SLF001 - `locked` needs Python 3.14
+def _require_released(lock: RLock) -> None:
+    if lock.locked():
         raise UnsupportedError(lock, "an RLock that a thread still holds")
 
 
@@ -280,7 +280,7 @@ class Classes:
         self._shapes: dict[type, Shape] = {}
         self._styles = {self.style: self}
 
-    def styled(self, style: Style, kind: "type[Classes] | None" = None) -> "Classes":
+    def styled(self, style: Style, kind: type[Classes] | None = None) -> Classes:
         """Return the same classes with the shapes of another style, which a subclass may define."""
         if style not in self._styles:
             other = object.__new__(kind or Classes)
@@ -289,7 +289,7 @@ class Classes:
             self._styles[style] = other
         return self._styles[style]
 
-    def offering(self, kind: type) -> "Classes | None":
+    def offering(self, kind: type) -> Classes | None:
         """Return these classes and `kind`, or None if its name is taken."""
         if _name_of(kind) in self._by_name:
             return None

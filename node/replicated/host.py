@@ -60,7 +60,7 @@ class Host:
         config: ClusterConfig,
         *,
         me: ReplicaId,
-        screen: Callable[["Host", Request | Query], Answer | None],
+        screen: Callable[[Host, Request | Query], Answer | None],
         timeout_s: float,
         release: int,
         caches: Sequence[str],
@@ -254,7 +254,7 @@ class Host:
         try:
             self.start(call)
             await done.wait()
-        except (Rejected, Diverged):
+        except Rejected, Diverged:
             await trio.lowlevel.checkpoint()  # a loop that retries must not starve the replica
             raise
         except BaseException:

@@ -9,7 +9,7 @@ import math
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import Any, ClassVar, Final, Protocol, TypeVar
+from typing import Any, ClassVar, Final, Protocol
 
 from gong.node.errors import NotEncodable
 from gong.node.replicated.allowance import Allowance
@@ -21,8 +21,6 @@ from gong.node.state_machine.sessions import PLACES_PER_SLOT, SessionedStateMach
 from gong.node.state_machine.snapshot import Capture, State
 from gong.node.types import OPEN_SESSION, ClientId, Command, Configuration, Query, RequestNumber
 from gong.node.wire.messages import FRAME_BYTES_MAX, Answer, Executed, Expired, Interrupted, Request
-
-_T = TypeVar("_T")
 
 CHECKPOINT: Final = Command(ClientId(0), RequestNumber(1), RequestNumber(0), b"")
 """No session has this name, so the command changes nothing. A body is for `offers`, `shortage` or
@@ -129,7 +127,7 @@ class ObjectMachine(SessionedStateMachine):
             self.is_replaying = False
             self._on_executed()
 
-    def _unless_failed(self, work: Callable[..., _T], *arguments: Any) -> _T:  # noqa: ANN401
+    def _unless_failed[T](self, work: Callable[..., T], *arguments: Any) -> T:  # noqa: ANN401
         """After a failure or Ctrl-C in the middle of a slot, never use the state again.
 
         Other tasks can run a turn of the driver before the cancellation reaches them. They could

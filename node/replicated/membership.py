@@ -7,7 +7,7 @@ the leader is idle and the change has not happened. The log then holds the membe
 """
 
 from collections.abc import Iterable
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 import msgspec
 import trio
@@ -38,8 +38,6 @@ from gong.node.wire.messages import (
     StatusReply,
     StatusRequest,
 )
-
-T = TypeVar("T")
 
 POLL_S: Final = 0.1
 UNHEARD_S: Final = 30.0
@@ -180,7 +178,7 @@ class Membership:
                 self.leaving -= 1
         raise removal.error(f"it did not complete within {self._timeout_s:g} s: {removal.problem}")
 
-    async def _advance(self, removal: "_Removal") -> bool:
+    async def _advance(self, removal: _Removal) -> bool:
         """Take the next step, and return whether the removal is complete."""
         member, replica = removal.member, self._host.replica
         if member == self._me and self.has_left:
@@ -274,7 +272,7 @@ class Membership:
     async def _status(self, address: str) -> StatusReply | None:
         return await self._ask(address, StatusRequest(), StatusReply)
 
-    async def _ask(self, address: str, request: object, kind: type[T]) -> T | None:
+    async def _ask[T](self, address: str, request: object, kind: type[T]) -> T | None:
         """Return the response, or None if there is none."""
         cluster = self._config.cluster
         try:

@@ -8,7 +8,7 @@ from typing import Any, NoReturn
 from gong.node.replicated.calls import Calls
 
 
-def _special(methods: "Methods", name: str) -> Any:
+def _special(methods: Methods, name: str) -> Any:
     if name not in vars(methods):
         raise TypeError(f"the replicated class has no method {name}")
     return vars(methods)[name]
@@ -17,14 +17,14 @@ def _special(methods: "Methods", name: str) -> Any:
 def _forwarded(name: str) -> Callable[..., Any]:
     """Python looks for a special method in the class, while the functions are in the instance."""
 
-    def operator(methods: "Methods", /, *arguments: Any, **named: Any) -> Any:
+    def operator(methods: Methods, /, *arguments: Any, **named: Any) -> Any:
         return _special(methods, name)(*arguments, **named)
 
     return operator
 
 
 def _not_awaitable(name: str) -> Callable[..., Any]:
-    def operator(methods: "Methods", /, *_arguments: Any) -> NoReturn:
+    def operator(methods: Methods, /, *_arguments: Any) -> NoReturn:
         _special(methods, name)
         raise TypeError(f"Python cannot await this operator; write `await ….object.{name}(…)`")
 

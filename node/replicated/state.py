@@ -231,7 +231,7 @@ class ObjectState:
             method = self._calls.decode(body).method
         except ClassMismatch as error:
             return str(error)
-        except (TypeError, ValueError, MemoryError):
+        except TypeError, ValueError, MemoryError:
             return "the request is not a call of a replicated object"
         if method not in self._calls.methods:
             return f"{self._calls.name} has no method {method}"

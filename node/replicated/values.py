@@ -105,7 +105,7 @@ def decode(classes: Classes, data: bytes, uses: list[Use] | None = None) -> list
     """Return new copies of the encoded values, and add to `uses`. Raises ClassMismatch."""
     try:
         return read(classes, data, uses)
-    except (ClassMismatch, MemoryError):
+    except ClassMismatch, MemoryError:
         raise
     except Exception as error:
         raise ClassMismatch(f"a value does not fit this member's classes: {error!r}") from error
@@ -175,7 +175,7 @@ class Encoder:
         except NotEncodable:
             return None
 
-    def _writer(self, style: Style) -> "_Writer":
+    def _writer(self, style: Style) -> _Writer:
         return _Writer(self._classes.styled(style), self._constants)
 
 

@@ -123,7 +123,7 @@ class Counters:
                     more,
                     extra={"fields": fields},
                 )
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             why = "broken"
         finally:
             self.ended[f"{port}: {why}"] += 1

@@ -6,11 +6,9 @@ the driver's turn itself, which avoids the wake-up. For backpressure, a connecti
 *before* it reads more, so the sender is slowed down through its socket.
 """
 
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import trio
-
-EventT = TypeVar("EventT")
 
 ROOMY: Final = 4096
 """The number of events at which connections stop reading. It is not tuned: some hundred batches."""
@@ -18,7 +16,7 @@ ROOMY_BYTES: Final = 16 * 1024 * 1024
 """The same limit in bytes, because a single event can hold a megabyte."""
 
 
-class Inbox(Generic[EventT]):
+class Inbox[EventT]:
     """Events in order of arrival."""
 
     def __init__(self) -> None:

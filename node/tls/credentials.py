@@ -9,7 +9,6 @@ is therefore found at startup, and by the same code.
 
 import ssl
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from logging import getLogger
 from pathlib import Path
@@ -185,8 +184,7 @@ class Credentials:
         files = self._files
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         if ssl.OPENSSL_VERSION_INFO < _QUICK_WITH_ALL_GROUPS:
-            with suppress(ssl.SSLError):  # early releases of Python 3.11 do not know the name
-                context.set_ecdh_curve("X25519")
+            context.set_ecdh_curve("X25519")
         try:
             context.load_verify_locations(cafile=files.authority_file)
         except (ssl.SSLError, OSError) as error:

@@ -137,7 +137,7 @@ class TlsStream(trio.abc.Stream):
             failure.__cause__ = error
         try:
             await self._send_sealed()  # this also sends the alert that explains a failure
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             if failure is None:
                 raise
         if failure is not None:

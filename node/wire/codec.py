@@ -17,15 +17,12 @@ Do not reword decoding errors, here or in `shapes`. They can become replicated s
 """
 
 from collections.abc import Callable, Mapping
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import msgspec
 
 from gong.node.errors import MalformedFrame, UnknownTag
 from gong.node.wire.shapes import Reader, Shapes, Value, Writer, found, is_struct
-
-MessageT = TypeVar("MessageT")
-StructT = TypeVar("StructT", bound=msgspec.Struct)
 
 encode_struct: Final = msgspec.msgpack.Encoder().encode
 """Encodes a Struct, in the same way for every codec."""
@@ -47,7 +44,7 @@ def joined(*registries: Mapping[int, type]) -> dict[int, type]:
     return tags
 
 
-class Codec(Generic[MessageT]):
+class Codec[MessageT]:
     """Encodes and decodes a set of tagged messages. It is immutable and thread-safe.
 
     The type parameter is the union of its messages, as in `Codec[Prepare | Promise]`. If a
@@ -87,7 +84,7 @@ class Codec(Generic[MessageT]):
                 raise self._malformed(data[1], exc) from exc
         return self._decode_by_shape(data)
 
-    def decoder_of(self, cls: type[StructT]) -> Callable[[bytes], StructT]:
+    def decoder_of[StructT: msgspec.Struct](self, cls: type[StructT]) -> Callable[[bytes], StructT]:
         """Return a fast C decoder for one Struct.
 
         For any other input it raises one of `DECODING_ERRORS`, and the caller should fall back to

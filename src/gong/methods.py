@@ -1,12 +1,10 @@
 """The methods of an ordinary class that are its operations, and the mark of those that change nothing."""
 
 import inspect
-import sys
+from annotationlib import Format
 from collections.abc import Callable, Iterable
 from types import FunctionType
-from typing import Final, TypeVar
-
-_F = TypeVar("_F", bound=Callable[..., object])
+from typing import Final
 
 _MARK: Final = "__gong_read_only__"
 
@@ -20,7 +18,7 @@ SPECIAL_METHODS: Final = (
 _ASYNC_FORMS: Final = {"__enter__": "__aenter__", "__exit__": "__aexit__"}
 
 
-def read_only(method: _F) -> _F:
+def read_only[F: Callable[..., object]](method: F) -> F:
     """Mark a method that never changes its object. The method itself is returned.
 
     The checker need not try such a call in every position, and reports a marked method that does
@@ -67,13 +65,9 @@ def signature_of(
     function: Callable[..., object], *, follow_wrapped: bool = True
 ) -> inspect.Signature:
     """Like `inspect.signature`, but allow annotations whose names exist only for type checkers."""
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format  # noqa: PLC0415 - new in that version
-
-        return inspect.signature(
-            function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF
-        )
-    return inspect.signature(function, follow_wrapped=follow_wrapped)
+    return inspect.signature(
+        function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF
+    )
 
 
 def _is_method(member: object) -> bool:

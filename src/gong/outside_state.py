@@ -15,11 +15,12 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
 from functools import cache, lru_cache, partial
+from gc import get_referents
 from types import CellType, CodeType, FunctionType, MethodWrapperType, ModuleType, SimpleNamespace
 from typing import Any, Final
 
 from gong.introspection.ownership import is_project_module, is_standard_module, package_of
-from gong.introspection.parts import DESCRIPTORS, get_referents, wrapped_by
+from gong.introspection.parts import DESCRIPTORS, wrapped_by
 
 ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
 

@@ -51,7 +51,7 @@ class Hands:
         message, _, self._received = self._received.partition(b"\0")
         return message
 
-    def open(self, page: Path, fragment: str = "") -> "Hands":
+    def open(self, page: Path, fragment: str = "") -> Hands:
         """Show a page in a new tab, in place of the last one, and wait until it is drawn."""
         self._session, last = None, self._tab
         self._tab = self.call("Target.createTarget", url="about:blank")["targetId"]

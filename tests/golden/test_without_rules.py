@@ -137,7 +137,7 @@ class AnswersAtOnce(Mdl):
     shard_parts = Parts(queries=_AnswersAtOnce)
 
 
-_SCENES: Final[dict[str, type[Mdl] | type[OrderedStateMachine]]] = {
+_SCENES: Final[dict[str, type[Mdl | OrderedStateMachine]]] = {
     "f1_decisions_behind_a_hole_are_void": CountsAnything,
     "f2_late_answers_of_old_leaders_are_not_believed": BelievesAnybody,
     "f4_failures_are_in_the_log_before_they_are_told": TellsFailuresAtOnce,
@@ -146,7 +146,7 @@ _SCENES: Final[dict[str, type[Mdl] | type[OrderedStateMachine]]] = {
     "f6_nor_what_is_right_behind_it": VouchesForWhatIsBehind,
     "f8_an_old_announcement_comes_back": AnnouncesTwice,
 }
-_STUCK: Final[dict[str, type[Mdl] | type[OrderedStateMachine]]] = {
+_STUCK: Final[dict[str, type[Mdl | OrderedStateMachine]]] = {
     "f3_two_shards_recover_at_the_same_time": WaitsForItself,
     "f10_a_new_leader_asks_for_what_waits": FindsNothing,
     "f13_a_question_about_what_was_answered": DeniesTheForgotten,
@@ -173,18 +173,18 @@ def test_answering_a_query_without_waiting_causes_a_stale_read() -> None:
     assert "no history" in "\n".join(printed)
 
 
-def _last(name: str, without: type[Mdl] | type[OrderedStateMachine]) -> str:
+def _last(name: str, without: type[Mdl | OrderedStateMachine]) -> str:
     """What the last command of a file prints."""
     *_, last = _printed(name, without)
     return last
 
 
-def _all(name: str, without: type[Mdl] | type[OrderedStateMachine]) -> list[str]:
+def _all(name: str, without: type[Mdl | OrderedStateMachine]) -> list[str]:
     """All lines that its commands print."""
     return "\n".join(_printed(name, without)).splitlines()
 
 
-def _printed(name: str, without: type[Mdl] | type[OrderedStateMachine]) -> list[str]:
+def _printed(name: str, without: type[Mdl | OrderedStateMachine]) -> list[str]:
     scene = Scene(core=without) if issubclass(without, Mdl) else Scene(machine=without)
     lines = (_FILES / f"{name}.txt").read_text().splitlines()
     return [

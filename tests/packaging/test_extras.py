@@ -23,7 +23,7 @@ def test_uv_and_pipx_get_their_own_commands(tmp_path, monkeypatch):
     monkeypatch.setattr(extras, "find_spec", lambda name: None)
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
     monkeypatch.setattr(sys, "executable", "/my tools/python")
-    with_uv = "uv pip install --python '/my tools/python' 'redis>=6'"
+    with_uv = "uv pip install --python '/my tools/python' 'redis>=8.2'"
     assert extras.install_command("redis") == with_uv
     (tmp_path / "pipx_metadata.json").touch()
-    assert extras.install_command("redis") == f"pipx inject {tmp_path.name} 'redis>=6'"
+    assert extras.install_command("redis") == f"pipx inject {tmp_path.name} 'redis>=8.2'"

@@ -52,7 +52,7 @@ async def ask(data: bytes = b"x", *, timeout_s: float = 2) -> int | None:
             async with await trio.open_tcp_stream("server", 80) as stream:
                 await stream.send_all(data)
                 return int(await stream.receive_some() or 0)
-    except (OSError, trio.TooSlowError, trio.BrokenResourceError):
+    except OSError, trio.TooSlowError, trio.BrokenResourceError:
         return None
 
 

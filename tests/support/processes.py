@@ -131,7 +131,7 @@ def processes_naming(path: Path) -> dict[int, str]:
     for place in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             command = place.read_bytes().replace(b"\0", b" ").decode(errors="replace")
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             continue  # it ended while we looked
         if str(path) in command:
             found[int(place.parent.name)] = command

@@ -94,7 +94,7 @@ def test_every_stage_that_is_defined_has_a_place(ci):
     [
         ("LICENSE", ""),
         ("checker/check.py", "slow-checker"),
-        ("checker/models/classes/calls.py", "slow-checker python-3.13 python-3.14 python-newest"),
+        (".ci/free-threaded", "free-threaded slow-other"),
         ("history/pairing.py", "slow-checker"),
         ("checker/native/zones/order.cpp", "slow-checker sanitize-checker"),
         ("tests/unit/checker/models/test_set.py", "slow-checker"),

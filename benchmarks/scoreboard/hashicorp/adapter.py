@@ -121,7 +121,7 @@ class Client:
                     return connection.ask(f, Client=self._id, Seq=self._sequence, **fields)
                 except Refused:
                     continue
-                except (OSError, Unknown):
+                except OSError, Unknown:
                     is_uncertain = True
                     self._open.pop(node.number).close()
             if not is_uncertain:

@@ -35,7 +35,7 @@ def run(task: Task) -> HistoryAccepted | Progress:
     return Progress(order=order, left=left, statistics=statistics, stuck=swept)
 
 
-def sweep_all(columns: Columns, model: Model, meter: Meter) -> "Swept | None":
+def sweep_all(columns: Columns, model: Model, meter: Meter) -> Swept | None:
     """Run the sweeps. Return None if they reach a limit, or do not support the history or the initial state."""
     if model.initial != type(model).initial:
         return None

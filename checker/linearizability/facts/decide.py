@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.checker.assumptions import Assumptions
 from gong.checker.budget import Meter
@@ -18,8 +18,6 @@ from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdi
 from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
 from gong.history import Operation
 from gong.history.formats.extra_fields import odd_stamp
-
-ViolationT = TypeVar("ViolationT")
 
 _TURN: Final = 40
 """The work for each operation in the first turn. With stamps, it decides most of `benchmarks/custom_models/facts.py`."""
@@ -56,7 +54,7 @@ def reject_missing_facts(
         )
 
 
-def under_facts(
+def under_facts[ViolationT](
     operations: Sequence[Operation],
     model: Model,
     facts: Assumptions,
@@ -109,7 +107,7 @@ def _violation(check: FactCheck, operations: Sequence[Operation], model: Model) 
     try:
         if not has_order_under_facts(operations, model, facts, culprit, check.work + _CONFIRMING):
             return replace(verdict, is_confirmed=True)
-    except (TooLarge, LimitReached, StepError):
+    except TooLarge, LimitReached, StepError:
         return replace(verdict, is_confirmed=False)
     reason = (
         "the search reported a violation, but gong's independent verifier found a valid order. "

@@ -81,7 +81,7 @@ def pack(parts: list[list[Operation]]) -> Packed:
         return parts  # encoding would turn a set into a list
     try:
         return msgpack.encode(parts)
-    except (OverflowError, TypeError, ValueError):  # a value that only Python can hold
+    except OverflowError, TypeError, ValueError:  # a value that only Python can hold
         return parts
 
 

@@ -8,7 +8,7 @@ far as is cheap: each is tested in the initial state, and every witness is repla
 
 from collections.abc import Callable, Generator
 from functools import cache
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct, structs
 
@@ -21,9 +21,7 @@ from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTabl
 from gong.checker.linearizability.search.wing_gong import SearchStopped
 from gong.checker.model import ANYWHERE
 from gong.checker.support.native_part import native_part, unexpected_status
-
-if TYPE_CHECKING:
-    from gong.checker._native import GeneralSearch
+lazy from gong.checker._native import GeneralSearch
 
 OTHER: Final = 0
 OBSERVER: Final = 1
@@ -94,7 +92,7 @@ class Lowered(Struct, frozen=True):
         kinds = set(self.classes)
         return all(self.kinds[k] == OVERWRITE or self.only_in[k] != NO_STATE for k in kinds)
 
-    def with_effects(self, effects: list[Effect]) -> "Lowered":
+    def with_effects(self, effects: list[Effect]) -> Lowered:
         """Replace all that is known about the classes.
 
         Observers with unknown outcome are never required, so they are not invoked before the end. Their
@@ -113,7 +111,7 @@ class Lowered(Struct, frozen=True):
         grows = [0] * len(kinds)
         return Lowered(self.live_count, self.classes, arrivals, kinds, only_in, targets, grows)
 
-    def with_probe(self, event: int, state: int | None) -> "Lowered":
+    def with_probe(self, event: int, state: int | None) -> Lowered:
         """Replace operation `event` with an observer of `state`, invoked just before its response.
 
         If `state` is None, the observer is illegal in every state.

@@ -25,7 +25,7 @@ class Successors(dict[int, int]):
 
     __slots__ = ("_state", "_table")
 
-    def __init__(self, table: "TransitionTable", state: int) -> None:
+    def __init__(self, table: TransitionTable, state: int) -> None:
         super().__init__()
         self._table = table
         self._state = state

@@ -11,7 +11,7 @@ An order that is found is replayed like any other witness. A failure proves noth
 
 from collections import deque
 from collections.abc import Hashable, Iterator
-from typing import Final, Protocol, Self, TypeVar
+from typing import Final, Protocol, Self
 
 from gong.checker.limits import check_limits, watched
 from gong.history import Operation
@@ -42,10 +42,7 @@ class Branch(Protocol):
         """Return an approximate identity. A branch with the key of a failed one is skipped."""
 
 
-Some = TypeVar("Some", bound=Branch)
-
-
-def dive(part: list[Operation], play: Some) -> Some | None:
+def dive[Some: Branch](part: list[Operation], play: Some) -> Some | None:
     """Return a branch that reaches the end of the history, or None if none was found."""
     events = [(operation.call, False, place) for place, operation in enumerate(watched(part))]
     events += [(o.return_, True, n) for n, o in enumerate(watched(part)) if o.return_ is not None]
@@ -80,7 +77,7 @@ def dive(part: list[Operation], play: Some) -> Some | None:
     return None
 
 
-def _branches(play: Some, place: int) -> Iterator[Some]:
+def _branches[Some: Branch](play: Some, place: int) -> Iterator[Some]:
     """Yield branches in which the operation has taken effect.
 
     This does not recurse, because thousands of other operations may have to go first.

@@ -90,7 +90,7 @@ class Frontier:
         """The number of states and actions in the table."""
         return len(self._table.states) + len(self._table.actions)
 
-    def copy(self) -> "Frontier":
+    def copy(self) -> Frontier:
         """Return a copy for a provisional check. It shares the transition table."""
         twin = copy(self)  # the other containers are replaced, never mutated
         twin.crashed = copy(self.crashed)

@@ -58,7 +58,7 @@ def _holds(relation: Relation, state: State, wanted: State) -> bool:
     """Null stands for an absent value, which may become anything."""
     try:
         return state is None or relation(state, wanted)
-    except (TypeError, LookupError):  # these states are not sequences or collections
+    except TypeError, LookupError:  # these states are not sequences or collections
         return False
 
 
@@ -307,7 +307,7 @@ class Guesser:
             if _shape(candidate, self._length) not in self._shapes:
                 return NO_STATE
             state = self.table.number(candidate)
-        except (TypeError, AttributeError, LookupError, ModelError):
+        except TypeError, AttributeError, LookupError, ModelError:
             return NO_STATE  # the result does not have this form
         is_optional = self.table.actions[kind].output is UNKNOWN
 

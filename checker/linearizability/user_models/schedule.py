@@ -67,15 +67,15 @@ class _Alone(NamedTuple):
     """A search that runs alone, and stops by itself when it slows down."""
 
     suits: _Form
-    run: Callable[["Solo"], Result | None]
+    run: Callable[[Solo], Result | None]
 
 
 class _InTurns(NamedTuple):
     """Searches that take turns with the others."""
 
     suits: _Form
-    searches: Callable[["Searches"], Sequence[Search]]
-    share: float | Callable[["Searches"], float] = 1
+    searches: Callable[[Searches], Sequence[Search]]
+    share: float | Callable[[Searches], float] = 1
     waits: int = 0
     """The number of turns that each of the others has first."""
 
@@ -197,7 +197,7 @@ def _with_others(
         return searches.stopped(str(why))
 
 
-def _entries(searches: "Searches", form: _Form) -> list[Entry]:
+def _entries(searches: Searches, form: _Form) -> list[Entry]:
     entries = [
         Entry(one, row.share(searches) if callable(row.share) else row.share, debt=row.waits * TURN)
         for row in _IN_TURNS

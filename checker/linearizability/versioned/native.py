@@ -15,7 +15,7 @@ if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import OrderedByVersions, order_by_versions
 
 
-def order_natively(history: History, model: Model) -> "OrderedByVersions | None":
+def order_natively(history: History, model: Model) -> OrderedByVersions | None:
     """Order as many objects as possible. Return None if the model or the history is not supported."""
     if not (IS_NATIVE and traits_of(model).has_versions and isinstance(model, VersionedStore)):
         return None

@@ -103,7 +103,7 @@ class Versions:
         elif known.value is ANY:
             self.claims[version] = claim
 
-    def fork(self) -> "Versions":
+    def fork(self) -> Versions:
         """Return a copy, to which `guess` can add without changing this index."""
         other = copy(self)
         other.writers, other.claims = dict(self.writers), dict(self.claims)

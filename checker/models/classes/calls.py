@@ -20,7 +20,7 @@ from gong.methods import signature_of
 _IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
 _LOADS_OF_CONSTANT: Final = ("LOAD_CONST", "LOAD_COMMON_CONSTANT")
-"""Python 3.15 loads None with the second instruction."""
+"""Python loads None with the second instruction."""
 
 _ANY_ARGUMENTS: Final = inspect.Signature([Parameter("arguments", Parameter.VAR_POSITIONAL)])
 

@@ -72,7 +72,7 @@ def _is_blind(result: ast.expr, source: str, *, has_integers: bool) -> bool:
         ):
             first = item.elts[0] if isinstance(item, ast.Tuple | ast.List) and item.elts else item
             return ast.unparse(first) == _key_of(loop, source) and _are_passive(item, *loop.ifs)
-        case ast.DictComp(ast.Name(key), item, [loop]):
+        case ast.DictComp(ast.Name(key), ast.expr() as item, [loop]):
             return key == _key_of(loop, source) and _are_passive(item, *loop.ifs)
         case ast.Call(ast.Name("sum"), [ast.GeneratorExp(ast.Constant(1), [loop])], []):
             views = [f"{source}{view}" for view in ("", ".keys()", ".items()", ".values()")]

@@ -67,10 +67,5 @@ def parts_of_lock(lock: Any) -> tuple[type, tuple[object]] | None:  # noqa: ANN4
     kind = type(lock)
     if issubclass(kind, threading.Condition):
         return Condition, (lock._lock,)  # noqa: SLF001 - nothing public returns it
-    if kind is _REAL_RLOCK:
-        is_held = lock._is_owned()  # noqa: SLF001 - `locked` needs Python 3.14
-        is_reentrant = True
-    else:
-        is_held = lock.locked()
-        is_reentrant = kind is Lock and lock.is_reentrant
-    return None if is_held else (Lock, (is_reentrant,))
+    is_reentrant = kind is _REAL_RLOCK or (kind is Lock and lock.is_reentrant)
+    return None if lock.locked() else (Lock, (is_reentrant,))

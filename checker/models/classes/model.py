@@ -66,9 +66,6 @@ _REMEMBERED_MAX: Final = 500
 _PREDICTING_MAX: Final = 300
 """The number of calls of each method that predict whether it iterates over a dictionary."""
 
-_UNKNOWN_OUTCOME: Final = Outcome.UNKNOWN
-"""Before Python 3.12, each access to the member of an enumeration is a call."""
-
 _SCALARS: Final = frozenset({type(None), bool, int, str})
 _DATA: Final = _SCALARS | {list, tuple, dict}
 
@@ -197,14 +194,14 @@ class ClassModel(Model):
                 found += [name] if snapshot(value) == self.initial else []
         return found
 
-    def without_orders(self, names: tuple[str, ...]) -> "ClassModel":
+    def without_orders(self, names: tuple[str, ...]) -> ClassModel:
         """Return the variant in whose states these attributes are `Unordered`."""
         value = restored(self.initial)
         for name in names:
             vars(value)[name] = without_order(name, vars(value)[name])
         return copy_with(self, initial=snapshot(value), _unordered=names)
 
-    def __copy__(self) -> "ClassModel":
+    def __copy__(self) -> ClassModel:
         other = object.__new__(ClassModel)
         vars(other).update(vars(self))
         return other
@@ -218,7 +215,7 @@ class ClassModel(Model):
     def action(self, operation: Operation) -> Action:
         """Leave out what recorders merely repeat: a result as the argument, or an argument as the result."""
         f, value, key = operation.f, operation.value, operation.key
-        output = UNKNOWN if operation.outcome is _UNKNOWN_OUTCOME else operation.output
+        output = UNKNOWN if operation.outcome is Outcome.UNKNOWN else operation.output
         if (parameters := self._parameters.get(f)) is None:
             return Action(f, value, output, key)
         call = operation.pycall
@@ -408,7 +405,7 @@ class ClassModel(Model):
                 f"the result of {self.name}.{action.f} has {what}, which a history cannot hold. "
                 f"Return the data that the client receives ({self.place(action.f)})"
             ) from None
-        except (CheckerError, LimitReached):
+        except CheckerError, LimitReached:
             raise
         except Exception as why:  # a container's own methods have run
             raise StepError(

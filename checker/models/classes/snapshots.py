@@ -18,6 +18,7 @@ from datetime import date, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
+from gc import get_referents
 from itertools import chain
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any, Final
@@ -27,7 +28,7 @@ from msgspec import Struct
 
 from gong.checker.models.classes.locks import LOCKS, parts_of_lock
 from gong.checker.models.classes.orders import UNORDERED_TYPES, parts_of_unordered
-from gong.introspection.parts import captured_by, get_referents
+from gong.introspection.parts import captured_by
 
 Node = Any
 """An atom, or a tuple that begins with one of the tags below."""
@@ -305,7 +306,7 @@ def _taken_apart(value: Any) -> tuple[Any, ...] | None:  # noqa: ANN401 - any ob
         if (call := parts_of_lock(value)) is None:
             raise UncopyableError("a lock that has not been released")
         return *call, None, None, None, None
-    # From Python 3.14 on, only `repr` shows the state of a counter.
+    # Only `repr` shows the state of a counter.
     if kind is itertools.count and (found := _COUNTER.fullmatch(repr(value))):
         start, step = found.groups(default="1")
         return kind, (int(start), int(step)), None, None, None, None

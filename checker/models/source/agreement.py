@@ -7,7 +7,7 @@ result that suits a state.
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from msgspec import structs
 
@@ -27,8 +27,6 @@ from gong.checker.models.source.projection import (
 from gong.checker.models.source.terms import ANY
 from gong.checker.values import scalars
 from gong.history import Operation
-
-T = TypeVar("T")
 
 _PER_NAME: Final = 12
 """The number of other operations with each name that are compared."""
@@ -144,6 +142,6 @@ def _is_result(value: object) -> bool:
     return value is None or type(value) in (bool, int, float, str)
 
 
-def _spread(items: Sequence[T], count: int) -> Sequence[T]:
+def _spread[T](items: Sequence[T], count: int) -> Sequence[T]:
     """Return at most `count` items at equal distances, beginning with the first."""
     return items[:: max(1, -(-len(items) // count))]

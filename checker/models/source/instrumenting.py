@@ -220,9 +220,14 @@ class Instrumenter(ast.NodeTransformer):
     ) -> ast.expr:
         if any(isinstance(one, ast.NamedExpr | ast.Await) for one in ast.walk(node)):
             return _unfamiliar("an assignment in a comprehension")
+        if node.value is None if isinstance(node, ast.DictComp) else type(node.elt) is ast.Starred:
+            return _unfamiliar("unpacking in a comprehension")
         self.generic_visit(node)
-        is_dict = isinstance(node, ast.DictComp)
-        element = ast.Tuple([node.key, node.value], ast.Load()) if is_dict else node.elt  # type: ignore[union-attr]
+        if isinstance(node, ast.DictComp):
+            assert node.value
+            element: ast.expr = ast.Tuple([node.key, node.value], ast.Load())
+        else:
+            element = node.elt
         loop = node.generators[0]
         source, loop.iter = loop.iter, ast.Name(ADDED, ast.Load())
         parameters = ast.arguments([], [ast.arg(ADDED)], None, [], [], None, [])

@@ -46,7 +46,7 @@ def _reject(what: str) -> Callable[..., NoReturn]:
 
 
 def _binary(function: Callable[..., Data], *, is_reflected: bool = False) -> Any:  # noqa: ANN401
-    def apply(self: "Symbol", other: Data) -> "Symbol":
+    def apply(self: Symbol, other: Data) -> Symbol:
         operands = (other, self) if is_reflected else (self, other)
         kind = kind_of(operands[0])
         if dict in map(kind_of, operands):
@@ -63,7 +63,7 @@ def _comparison(function: Callable[..., Data]) -> Any:  # noqa: ANN401
 
 
 def _in_place(function: Callable[..., Data]) -> Any:  # noqa: ANN401
-    def apply(self: "Symbol", other: Data) -> "Symbol":
+    def apply(self: Symbol, other: Data) -> Symbol:
         if self.kind is list and function is operator.add:
             other = self.call(list, self.iterable(other), kind=list)
         result: Symbol = _binary(function)(self, other)
@@ -83,7 +83,7 @@ class Symbol:
         self.term = term
         self.kind: Final = kind
 
-    def call(self, function: Callable[..., Data], *values: Data, kind: Kind = None) -> "Symbol":
+    def call(self, function: Callable[..., Data], *values: Data, kind: Kind = None) -> Symbol:
         """Return the symbol for a call."""
         return Symbol(
             self.context, Application(function, tuple(map(self.context.term, values))), kind
@@ -99,7 +99,7 @@ class Symbol:
             raise UnsupportedConstruct("an iteration over what may be a dictionary")
         return self.call(terms.keys, value) if value.kind is dict else value
 
-    def become(self, other: "Symbol") -> "Symbol":
+    def become(self, other: Symbol) -> Symbol:
         """Change this container in place."""
         if self.kind is None:
             raise UnsupportedConstruct("a change of the state in place")
@@ -107,7 +107,7 @@ class Symbol:
         self.term = other.term
         return self
 
-    def shared(self, value: Data) -> "Symbol":
+    def shared(self, value: Data) -> Symbol:
         """Return a value that is stored in a container, or that a call may return."""
         return Symbol(self.context, self.context.term(value, is_nested=True))
 
@@ -120,7 +120,7 @@ class Symbol:
         self.context.use(name)
         return self.call(getattr, self, name)
 
-    def method(self, name: str) -> "SymbolicMethod":
+    def method(self, name: str) -> SymbolicMethod:
         """Return a method of a built-in type."""
         self.context.use(name)
         if (function := _METHODS[self.kind].get(name)) is not None:
@@ -148,7 +148,7 @@ class Symbol:
         is_equal = self == other
         return is_equal is False or self.call(operator.not_, is_equal)
 
-    def __getitem__(self, key: Data) -> "Symbol":
+    def __getitem__(self, key: Data) -> Symbol:
         is_slice = type(key) is slice
         return self.call(operator.getitem, self, key, kind=self.kind if is_slice else None)
 
@@ -161,7 +161,7 @@ class Symbol:
     def __delitem__(self, key: Data) -> None:
         self.method("pop")(key)
 
-    def __neg__(self) -> "Symbol":
+    def __neg__(self) -> Symbol:
         return self.call(operator.neg, self)
 
     __lt__, __le__ = _comparison(operator.lt), _comparison(operator.le)

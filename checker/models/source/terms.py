@@ -55,13 +55,13 @@ class Application(Struct, frozen=True):
     """The result of a pure function."""
 
     function: Callable[..., Data]
-    arguments: tuple["Term", ...]
+    arguments: tuple[Term, ...]
 
 
 class Condition(NamedTuple):
     """The truth value that a term must have."""
 
-    term: "Term"
+    term: Term
     truth: bool
 
 
@@ -69,13 +69,13 @@ class Path(NamedTuple):
     """One way through a function, and what it returns."""
 
     conditions: tuple[Condition, ...]
-    result: "Term"
+    result: Term
 
 
 class Each(Struct, frozen=True):
     """A list comprehension. An element yields the result of the path that it takes, if there is one."""
 
-    source: "Term"
+    source: Term
     variable: Variable
     paths: tuple[Path, ...]
 
@@ -170,7 +170,7 @@ def _apply(function: Callable[..., Data], arguments: list[Data]) -> Data:
             return OneOf(tuple(value for result in results for value in options(result)))
     try:
         return function(*arguments)
-    except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError):
+    except ArithmeticError, AttributeError, LookupError, TypeError, ValueError:
         return ANY  # knowing nothing is always right
 
 

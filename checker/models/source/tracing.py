@@ -91,7 +91,7 @@ def trace(model: Model, actions: Sequence[Action]) -> list[tuple[Path, ...]]:
     raise reasons[0 if is_record(type(model.initial)) else -1]
 
 
-def traced(tracer: "StepTracer", actions: Sequence[Action]) -> list[tuple[Path, ...]]:
+def traced(tracer: StepTracer, actions: Sequence[Action]) -> list[tuple[Path, ...]]:
     """Run a tracer, and raise `UntraceableError` for whatever stops it."""
     try:
         return tracer.run(actions)

@@ -213,7 +213,7 @@ class Number(StandIn):
 
     __slots__ = ()
 
-    def __add__(self, other: object) -> "Number":
+    def __add__(self, other: object) -> Number:
         if type(other) not in (int, float, bool):
             self._gong_site.escape()
         return self

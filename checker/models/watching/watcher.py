@@ -134,7 +134,7 @@ class Watcher:
                 return True
             # `joined` may have left entries out, and a restored value may have another snapshot.
             return after == _leaves_among(self._leaves(joined(before)) | effect.writes)
-        except (Escape, ModelError):
+        except Escape, ModelError:
             return False
 
     def _leaves(self, value: object) -> dict[Place, Content]:

@@ -19,7 +19,7 @@ class Schedule(Struct, frozen=True, kw_only=True, tag="schedule", forbid_unknown
 
     Under snapshot isolation each appears twice: first where it begins, then where it commits.
     """
-    others: "tuple[Schedule, ...] | UnsetType" = UNSET
+    others: tuple[Schedule, ...] | UnsetType = UNSET
     """More schedules, if several levels were requested and this one does not prove them all."""
 
 

@@ -91,12 +91,12 @@ class RecordedRead:
         """Whether the transaction writes the key, and has not done so yet."""
         return UNSURE not in self.values and not self._written and bool(self._writes_of(self.index))
 
-    def is_incompatible_with(self, other: "RecordedRead") -> bool:
+    def is_incompatible_with(self, other: RecordedRead) -> bool:
         """Whether both read one list, and neither result is a prefix of the other."""
         differ = any(a != b for a, b in zip(self.values, other.values, strict=False))
         return self._history.has_lists and self.key == other.key and differ
 
-    def loses_update_with(self, other: "RecordedRead") -> bool:
+    def loses_update_with(self, other: RecordedRead) -> bool:
         """Whether two transactions read the same version of a key, and then both wrote the key."""
         is_same = (self.key, self.values) == (other.key, other.values)
         are_updates = self.precedes_update() and other.precedes_update()

@@ -104,7 +104,7 @@ class _Rounds(Load):
             replace(self, waiting=tuple(later), follows_serial=is_serial),
         )
 
-    def _with_new_round(self, context: Context) -> "_Rounds":
+    def _with_new_round(self, context: Context) -> _Rounds:
         random = context.random
         commands = [random.choice(self.drivers)]
         if commands[0].kind is Kind.PARALLEL:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.errors import InputError, as_input_error
 
@@ -16,7 +16,7 @@ _POOL: Final = [
 """Docker takes the subnets of a project from these."""
 _SPECIAL: Final = [*map(IPv4Network, ("0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3"))]
 
-Interfaces: TypeAlias = Mapping[str, IPv4Interface]
+type Interfaces = Mapping[str, IPv4Interface]
 """The address of one node in each of its networks."""
 
 

@@ -30,7 +30,7 @@ class StackClient(TracksOperations):
     _is_new = True
 
     @classmethod
-    def _create(cls, handles: Mapping[str, Handle], state: OperationState) -> "StackClient":
+    def _create(cls, handles: Mapping[str, Handle], state: OperationState) -> StackClient:
         """Return an instance whose `__init__` has not been called."""
         client = cls.__new__(cls)
         client._handles, client._state = handles, state  # noqa: SLF001 - its own class

@@ -4,7 +4,7 @@ import shutil
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.applications.stack.attachment import Attachment
 from gong.harness.applications.stack.commands import path_of_services
@@ -12,7 +12,7 @@ from gong.harness.applications.stack.dependency import Dependency, version_of
 from gong.harness.applications.stack.service import Service
 from gong.harness.containers.container import Container
 
-Part: TypeAlias = Service | Dependency
+type Part = Service | Dependency
 
 _INTERPRETED: Final = ("python", "node", "ruby", "php")
 

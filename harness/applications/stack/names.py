@@ -4,7 +4,7 @@ import socket
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from struct import pack
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -18,7 +18,7 @@ _IPV4_QUESTION: Final = b"\0\1\0\1"
 _RECORDS_MAX: Final = 12
 """With the longest name, so many fit into the 512 bytes of a response."""
 
-Names: TypeAlias = Mapping[str, Sequence[str]]
+type Names = Mapping[str, Sequence[str]]
 """The addresses of each host name, which is in lower case."""
 
 

@@ -5,11 +5,11 @@ Other text in braces stays as it is, because commands also contain JSON and the 
 
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.errors import InputError
 
-ValueOf: TypeAlias = Callable[[str, str | None], str | None]
+type ValueOf = Callable[[str, str | None], str | None]
 
 OWN: Final = ("port", "host", "name", "data")
 """What a service can ask about itself."""

@@ -81,7 +81,7 @@ class Stack(WithRoles, Configurable):
     """
 
     _gong_module = "gong"  # the name of the system is `gong.Stack`, as its users write it
-    _gong_read_again: Callable[[], "Stack"] | None = None
+    _gong_read_again: Callable[[], Stack] | None = None
     """Repeats the call of `from_compose`, which other images can give another result."""
     _gong_terms = Terms(
         system="stack",

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
 from math import inf
-from typing import Final, Literal, NamedTuple, Protocol, TypeAlias
+from typing import Final, Literal, NamedTuple, Protocol
 
 import trio
 
@@ -41,8 +41,8 @@ _SENT_BYTES_MAX: Final = 2048
 _OTHER: Final = Name(CUT)
 """The name of all further calls, once there are `CALLS_MAX`."""
 
-Side: TypeAlias = Literal["request", "response"]
-Hold: TypeAlias = Callable[[], Awaitable[None]]
+type Side = Literal["request", "response"]
+type Hold = Callable[[], Awaitable[None]]
 """Waits until a fault releases some bytes. It must be cancelled if their connection ends."""
 
 

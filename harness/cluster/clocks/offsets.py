@@ -8,7 +8,6 @@ In virtual time, the supervisor reads the file instead of the library, and so re
 import mmap
 import os
 import platform
-import re
 import struct
 import sys
 from collections.abc import Iterable, Iterator
@@ -191,9 +190,8 @@ def _obstacles(processes: Iterable[int]) -> Iterator[str]:
                 Path(f"/proc/{pid}/exe").open("rb") as file,
                 mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as image,
             ):
-                # Before Python 3.11.5, `mmap.find` can read past the mapping, and crash.
-                is_go = re.search(re.escape(_GO_MARK), image) is not None
-        except (FileNotFoundError, ProcessLookupError):
+                is_go = image.find(_GO_MARK) >= 0
+        except FileNotFoundError, ProcessLookupError:
             continue  # it has exited
         except PermissionError:
             yield f"gong may not inspect process {pid}, which runs as another user"

@@ -39,9 +39,9 @@ class Inode:
     """The bytes of a regular file."""
     target: str = ""
     """The target of a symbolic link."""
-    entries: "dict[str, Inode]" = field(default_factory=dict)
+    entries: dict[str, Inode] = field(default_factory=dict)
     """The names in a directory."""
-    parent: "Inode | None" = None
+    parent: Inode | None = None
     name: str = ""
     """The name that this inode was last given, in `parent`."""
 
@@ -72,7 +72,7 @@ class Inode:
         """Record that the contents have changed."""
         self.modified_ns = self.changed_ns = time.time_ns()
 
-    def set_entry(self, name: str, new: "Inode | None") -> None:
+    def set_entry(self, name: str, new: Inode | None) -> None:
         """Make a name in this directory refer to `new`, or remove it."""
         self.touch()
         for inode, step in ((self.entries.pop(name, None), -1), (new, 1)):

@@ -131,8 +131,8 @@ class _Log:
 class _Pipes(NamedTuple):
     """The input and output of one disk's process."""
 
-    stdin: "trio.lowlevel.FdStream"
-    stdout: "trio.lowlevel.FdStream"
+    stdin: trio.lowlevel.FdStream
+    stdout: trio.lowlevel.FdStream
 
 
 class Disk:

@@ -128,7 +128,7 @@ async def _serve(server: socket.socket, policy: Policy) -> None:
 async def _answer(calls: int, name: str, policy: Policy) -> None:
     try:
         number, *call = _NOTIFICATION.unpack(ioctl(calls, _RECEIVE, bytes(_NOTIFICATION.size)))
-    except (FileNotFoundError, InterruptedError):  # a signal has ended the call, or this wait
+    except FileNotFoundError, InterruptedError:  # a signal has ended the call, or this wait
         return
     try:
         attempt = _read_attempt(*call)

@@ -51,7 +51,7 @@ _ABILITIES: Final = frozenset(Ability)
 class Namespaces:
     """A `Network` of Linux network namespaces. Created by `open_namespaces`."""
 
-    def __init__(self, switch: "_Switch", clients: socket.socket, parts: ExitStack) -> None:
+    def __init__(self, switch: _Switch, clients: socket.socket, parts: ExitStack) -> None:
         self.bypasses = Bypasses()
         self._parts = parts
         self._found: dict[int, dict[int, socket.socket | None]] = {
@@ -282,7 +282,7 @@ def _start_clients(parts: ExitStack, switch: _Switch) -> socket.socket:
 @contextmanager
 def _process(
     module: str, prefix: tuple[str, ...], arguments: list[str], descriptors: tuple[int, ...]
-) -> Iterator[tuple[socket.socket, "subprocess.Popen[bytes]"]]:
+) -> Iterator[tuple[socket.socket, subprocess.Popen[bytes]]]:
     """Run a helper process of gong that exits when its control socket is closed."""
     python = (sys.executable, "-P", "-m", f"gong.harness.cluster.network.{module}")
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -307,7 +307,7 @@ def _process(
 
 
 def _first_message(
-    control: socket.socket, process: "subprocess.Popen[bytes]", name: str
+    control: socket.socket, process: subprocess.Popen[bytes], name: str
 ) -> dict[str, Any]:
     control.settimeout(_START_TIMEOUT_S)
     try:

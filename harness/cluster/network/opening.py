@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from random import Random
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.cluster.network.interface import Network
@@ -13,7 +13,7 @@ from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
 
-Kind: TypeAlias = Literal["direct", "proxies", "namespaces"]
+Kind = Literal["direct", "proxies", "namespaces"]
 
 
 @asynccontextmanager

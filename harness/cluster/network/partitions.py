@@ -9,13 +9,13 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import combinations, product
 from random import Random
 from types import MappingProxyType
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.cluster.network.interface import CLIENTS, Network
 
-Cut: TypeAlias = tuple[int, int]
+type Cut = tuple[int, int]
 """A directed link to cut, as `(source, target)`."""
-Shape: TypeAlias = Callable[[Sequence[int], Random], list[Cut]]
+type Shape = Callable[[Sequence[int], Random], list[Cut]]
 
 
 def cut_links(cuts: Sequence[Cut], network: Network) -> None:

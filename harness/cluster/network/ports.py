@@ -26,7 +26,7 @@ def free_ports(count: int, random: Random) -> list[int]:
     """Return `count` distinct ports that are free now, reusing recent ports last."""
     try:
         highest = int(_EPHEMERAL.read_text().split()[0]) - 1
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         highest = _HIGHEST_WHEN_UNKNOWN
     return _own_ports(_LOWEST if highest - _LOWEST > 1000 else 1024, highest).take(count, random)
 

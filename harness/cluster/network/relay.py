@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from random import Random
 from time import monotonic_ns
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -36,9 +36,9 @@ _LINGER_S: Final = 5.0
 _ABORT: Final = struct.pack("ii", 1, 0)
 """An SO_LINGER value with which `close` discards unsent data and sends RST."""
 
-Follow: TypeAlias = Callable[[Connection], Conversation | None]
+type Follow = Callable[[Connection], Conversation | None]
 """Given a new connection, returns what follows its calls, if anything."""
-_Gate: TypeAlias = Callable[[bytes, int], Awaitable[None]]
+type _Gate = Callable[[bytes, int], Awaitable[None]]
 """Takes a chunk, and the `monotonic_ns` at which it was sent."""
 
 

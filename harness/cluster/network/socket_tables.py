@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
-Table: TypeAlias = Literal["tcp", "udp", "unix"]
+type Table = Literal["tcp", "udp", "unix"]
 
 EVERY_ADDRESS: Final = ("0.0.0.0", "::")  # noqa: S104 - nothing is bound here
 _LISTEN, _SYN_SENT, _UNIX_LISTEN, _UNIX_DATAGRAM = "0A", "02", "00010000", "0002"

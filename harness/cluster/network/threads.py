@@ -1,15 +1,11 @@
 """Call into Trio's thread, either from that thread or from an adapter's blocking thread."""
 
 from collections.abc import Callable
-from typing import ParamSpec, TypeVar
 
 import trio
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def on_trio(
+def on_trio[**P, T](
     token: trio.lowlevel.TrioToken, call: Callable[P, T], *arguments: P.args, **named: P.kwargs
 ) -> T:
     """Call the function in Trio's thread and return its result."""

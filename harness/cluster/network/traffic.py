@@ -17,18 +17,18 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
 from gong.harness.concurrency.waiting import notify
 
-Listener: TypeAlias = Callable[[str, int, str], None]
+type Listener = Callable[[str, int, str], None]
 """Is called with "sent" or "received", the node that did so, and the type of the message."""
-Tap: TypeAlias = Callable[[int, int, str], None]
+type Tap = Callable[[int, int, str], None]
 """Is called with the source, the target and the type of a message that is being sent. A network of
 proxies calls it without a type, for each chunk of bytes on a slow link."""
-Interceptor: TypeAlias = Callable[[int, int, Callable[[], None]], bool]
+type Interceptor = Callable[[int, int, Callable[[], None]], bool]
 """Is called with the source, the target and the delivery of a message that is about to arrive. If it
 returns true, the message arrives only when it calls the delivery."""
 

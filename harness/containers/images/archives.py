@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from itertools import islice
 from pathlib import Path
-from typing import IO, Final, TypeVar
+from typing import IO, Final
 
 import msgspec
 from msgspec import Struct
@@ -32,8 +32,6 @@ _OCI_LIST: Final = "index.json"
 _JSON_BYTES_MAX: Final = 8 << 20
 _MANIFESTS_MAX: Final = 10_000
 _MEMBERS_MAX: Final = 100_000
-
-_T = TypeVar("_T")
 
 
 class Listed(Struct, frozen=True, kw_only=True):
@@ -160,7 +158,7 @@ class Archive:
             id=_digest(text), names=names, platform=platform, config=config, layers=layers
         )
 
-    def _decode(self, name: str, kind: type[_T]) -> _T:
+    def _decode[T](self, name: str, kind: type[T]) -> T:
         try:
             return msgspec.json.decode(self.read(name), type=kind)
         except msgspec.DecodeError as error:

@@ -19,7 +19,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -41,8 +41,6 @@ _ENTRY: Final = "entry.json"
 _IN_USE: Final = "in-use"
 _used: Final[dict[Path, int]] = {}
 """The descriptors of the `in-use` files that this process has locked until it ends."""
-
-_T = TypeVar("_T")
 
 
 class Entry(msgspec.Struct, frozen=True, kw_only=True):
@@ -180,7 +178,7 @@ def _remove_unless_used(place: Path, work: Path) -> bool:
     with (place / _IN_USE).open("a") as file:
         try:
             fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except (BlockingIOError, PermissionError):
+        except BlockingIOError, PermissionError:
             return False
         place.rename(work / place.name)
     return True
@@ -202,11 +200,11 @@ def remove_unused() -> tuple[int, int]:
     return removed, len(markers) - removed
 
 
-def recall(key: object, kind: type[_T]) -> _T | None:
+def recall[T](key: object, kind: type[T]) -> T | None:
     """Return what `remember` has stored, or None."""
     try:
         return msgspec.json.decode(_note(key).read_bytes(), type=kind)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
 
 

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple
 
 from gong.harness.containers.images.configuration import ImageConfig
 from gong.harness.containers.images.rooted import resolve_in
@@ -10,7 +10,7 @@ from gong.harness.containers.images.staleness import changed_since
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.formatting.text import short_id
 
-ImageSource: TypeAlias = Literal[True] | Path
+type ImageSource = Literal[True] | Path
 """Docker and Podman, or else a directory of archives and OCI layouts."""
 
 _TABLE_BYTES_MAX: Final = 16 << 20

@@ -31,6 +31,6 @@ class Handover(Struct, frozen=True, kw_only=True, omit_defaults=True):
     focus: Focus | None = None
     hits: dict[str, int] = {}
 
-    def without_survey(self) -> "Handover":
+    def without_survey(self) -> Handover:
         """Leave out the crash points, which depend on the workload and the settings."""
         return replace(self, points={}, amounts={}, early=(), seen={}, hits={})

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from itertools import product
 from random import Random
 from statistics import median
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import trio
 from msgspec import UNSET, Meta
@@ -33,8 +33,8 @@ from gong.harness.faults.plan import Moment, Step
 from gong.harness.faults.strategies.late_messages import LateMessages
 from gong.harness.streams import stream
 
-Reach: TypeAlias = Literal["none", "too few", "just enough"]
-_Count: TypeAlias = Annotated[int, Meta(ge=0, le=1000)]
+type Reach = Literal["none", "too few", "just enough"]
+type _Count = Annotated[int, Meta(ge=0, le=1000)]
 
 STEPS: Final = 10
 """The audiences of a trial. The reads that follow make all nodes agree again."""

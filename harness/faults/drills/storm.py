@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import combinations, count, permutations, product
 from random import Random
-from typing import Annotated, Any, Final, Literal, TypeAlias
+from typing import Annotated, Any, Final, Literal
 
 import trio
 from msgspec import Meta
@@ -33,9 +33,9 @@ from gong.harness.faults.plan import Moment, Seconds, Step
 from gong.harness.streams import stream
 from gong.harness.workloads.write_once import VALUE_BYTES
 
-_Aim: TypeAlias = Literal["leader", "former leader", "follower", "target"]
-_Count: TypeAlias = Annotated[int, Meta(ge=0, le=1000)]
-_Size: TypeAlias = Annotated[int, Meta(ge=0)]
+type _Aim = Literal["leader", "former leader", "follower", "target"]
+type _Count = Annotated[int, Meta(ge=0, le=1000)]
+type _Size = Annotated[int, Meta(ge=0)]
 
 STEPS: Final = 12
 """The faults of one trial, including the steps that heal one."""

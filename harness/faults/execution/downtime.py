@@ -5,7 +5,7 @@ restarts, which a plan cannot know, so the run measures it.
 """
 
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -23,7 +23,7 @@ _RECOVERY_MAX_S: Final = 15.0
 _RESOLUTION_S: Final = 0.05
 """Successes that follow each other more closely than this are noted together."""
 
-Kinds: TypeAlias = tuple[str, ...]
+type Kinds = tuple[str, ...]
 """The kinds of some faults that overlap."""
 
 

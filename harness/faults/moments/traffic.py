@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
@@ -16,8 +16,6 @@ _MESSAGE_S: Final = 0.03
 """The time that stands for one message on a network whose traffic gong does not see."""
 _MESSAGE_MAX_S: Final = 0.3
 """A node may receive nothing more, so the wait for each message is limited."""
-
-_Item = TypeVar("_Item")
 
 
 async def watch_messages(
@@ -82,7 +80,7 @@ async def wait_messages(network: object, node: int, count: int, ignored: Collect
 
 
 @contextmanager
-def added(item: _Item, items: list[_Item]) -> Iterator[None]:
+def added[Item](item: Item, items: list[Item]) -> Iterator[None]:
     """Keep a callback in a list during the block."""
     items.append(item)
     try:

@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from math import inf
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -79,7 +79,7 @@ class Event:
         return f"after {name} {phrases.get(self.source, f'{self.source} {text}')}"
 
 
-Delay: TypeAlias = Callable[[Event], float]
+type Delay = Callable[[Event], float]
 """Returns how long a wait must have lasted before it accepts the event, which may be infinite."""
 
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import permutations
 from random import Random
-from typing import Annotated, Any, Final, Self, TypeAlias
+from typing import Annotated, Any, Final, Self
 
 import trio
 from msgspec import UNSET, Meta, structs
@@ -57,7 +57,7 @@ _RETRIES: Final = 6
 _LONG_BURST: Final = 30
 """More entries than the last steps add, so that a log stays shorter after they have been discarded."""
 
-_Count: TypeAlias = Annotated[int, Meta(ge=0)]
+type _Count = Annotated[int, Meta(ge=0)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -173,7 +173,7 @@ class System(Program):
             f"was never written, and {what}. {_OTHER_WORKLOADS}"
         )
 
-    async def client(self, node: Node) -> "Client":
+    async def client(self, node: Node) -> Client:
         """Return a lin-kv client that tries this node first."""
         others = [other.number for other in node.others]
         return Client(self.messages, [node.number, *others], self._numbers)
@@ -188,7 +188,7 @@ class System(Program):
 class Client:
     """A client that tries the next node if one reports that it is temporarily unavailable."""
 
-    def __init__(self, messages: Messages, nodes: Sequence[int], numbers: "_Numbers") -> None:
+    def __init__(self, messages: Messages, nodes: Sequence[int], numbers: _Numbers) -> None:
         self._messages = messages
         self._asker: Asker = messages.asker()
         self._nodes = nodes

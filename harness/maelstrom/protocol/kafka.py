@@ -87,7 +87,7 @@ class KafkaLoad(Load):
     def _key(self, index: int) -> str:
         return str(index + self.sends.get(index, 0) // self.sends_per_key * self.key_count)
 
-    def _with(self, client: int, consumer: _Consumer) -> "KafkaLoad":
+    def _with(self, client: int, consumer: _Consumer) -> KafkaLoad:
         return replace(self, consumers={**self.consumers, client: consumer})
 
 

@@ -115,7 +115,7 @@ class _Question:
 class Asker:
     """One client, with its own name on the network."""
 
-    def __init__(self, name: str, messages: "Messages") -> None:
+    def __init__(self, name: str, messages: Messages) -> None:
         self.name = name
         self.asked = 0
         """The number of requests sent. Their `msg_id` values count from 1."""
@@ -284,7 +284,7 @@ class Messages(OnLoopback):
         except msgspec.ValidationError as error:
             self.complain(incarnation.node, f"printed an invalid message ({error}): {_shown(line)}")
             return
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             what = f"printed a line that is not JSON, {_shown(line)}"
             self.complain(
                 incarnation.node, f"{what}: use stdout only for messages, and log to stderr"

@@ -20,13 +20,13 @@ from functools import partial
 from itertools import permutations
 from math import inf
 from random import Random
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import msgspec
 
 from gong.harness.maelstrom.protocol.errors import KEY_DOES_NOT_EXIST, NOT_SUPPORTED, PRECONDITION
 
-Body: TypeAlias = dict[str, Any]
+Body = dict[str, Any]
 
 _WINDOW: Final = 32
 """The maximum number of writes by which a request to seq-kv may be stale."""
@@ -57,7 +57,7 @@ class _Effect:
     """The key's new value, if the request writes it."""
 
 
-_Execute: TypeAlias = Callable[[bytes | None], _Effect]
+type _Execute = Callable[[bytes | None], _Effect]
 
 
 def _execute(body: Body, key: bytes, value: bytes | None) -> _Effect:
@@ -171,7 +171,7 @@ class _Replica:
     """The timestamp and value of each key's last write."""
     clock: int = 0
     """The greatest timestamp seen here. Other replicas may be ahead, as with clock skew."""
-    unshared: "dict[_Replica, dict[bytes, None]]" = field(default_factory=dict)
+    unshared: dict[_Replica, dict[bytes, None]] = field(default_factory=dict)
     """For each other replica, the keys that have changed since it last merged from this one."""
 
     def store(self, key: bytes, written: tuple[int, bytes]) -> None:
@@ -182,7 +182,7 @@ class _Replica:
             for keys in self.unshared.values():
                 keys[key] = None
 
-    def merge_from(self, other: "_Replica") -> None:
+    def merge_from(self, other: _Replica) -> None:
         """Take over the other replica's later writes."""
         keys, other.unshared[self] = other.unshared[self], {}
         for key in keys:

@@ -1,14 +1,14 @@
 """The settings of `gong maelstrom test`, which have the meanings and defaults of Maelstrom's."""
 
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
 DEFAULT_NODES: Final = ("n1", "n2", "n3", "n4", "n5")
 NODES_MAX: Final = 100
 
-_Count: TypeAlias = Annotated[int, Meta(ge=1)]
-_Amount: TypeAlias = Annotated[float, Meta(ge=0, le=1e9)]
+type _Count = Annotated[int, Meta(ge=1)]
+type _Amount = Annotated[float, Meta(ge=0, le=1e9)]
 
 
 class Settings(Struct, frozen=True, kw_only=True):

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import count, cycle, islice, takewhile
 from math import ceil
 from random import Random
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -28,8 +28,6 @@ _BLINK_S: Final = 0.005
 """The length of a few kills and pauses in a search. The node is back before the others notice."""
 _TURN_S: Final = 0.5
 """The time after which a continuous fault is injected again, with new choices."""
-
-_Item = TypeVar("_Item")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +61,7 @@ class Settings:
     """How often a drill is repeated. By default, the time limit ends it."""
 
 
-Planner: TypeAlias = Callable[[Sequence[str], Settings, Mapping[str, Kind]], Plan]
+type Planner = Callable[[Sequence[str], Settings, Mapping[str, Kind]], Plan]
 """Returns the plan for some kinds of fault from a registry. Equal arguments give equal plans."""
 
 
@@ -153,7 +151,7 @@ def _pace(
         episode[-1] = replace(last, length_s=_BLINK_S)
 
 
-def shuffled(items: Sequence[_Item], random: Random) -> Iterator[_Item]:
+def shuffled[Item](items: Sequence[Item], random: Random) -> Iterator[Item]:
     """Yield all items in a random order, again and again."""
     while items:
         yield from random.sample(items, len(items))

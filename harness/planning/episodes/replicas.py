@@ -10,7 +10,7 @@ If all kinds were equally frequent, each new kind would make failovers rarer. `a
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain, count, cycle, islice, pairwise
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -48,8 +48,6 @@ _CLUSTER_WAIT_S: Final = 7.0
 """How long a fault may wait for its moment in a cluster, which needs most of the run for failovers."""
 _TIMEOUT_MAX_S: Final = 10.0
 """No fault is planned to outlast a longer client timeout, which would use up the run."""
-
-_Item = TypeVar("_Item")
 
 
 def make_plan(kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]) -> Plan:
@@ -329,7 +327,7 @@ class _Planner:
         """Return a time in this range of failover times, uniform on a logarithmic scale."""
         return round(FAILOVER_S * log_uniform(failovers, self._random), 2)
 
-    def _shuffled(self, items: Sequence[_Item]) -> Iterator[_Item]:
+    def _shuffled[Item](self, items: Sequence[Item]) -> Iterator[Item]:
         return shuffled(items, self._random)
 
     def _with_role(self, role: Role) -> list[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.faults.fault import Kind, Need
 from gong.harness.planning.costs import Load
@@ -13,7 +13,7 @@ from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.situation import Situation
 from gong.harness.workloads.write_once import count_for
 
-_Range: TypeAlias = tuple[float, float] | float
+type _Range = tuple[float, float] | float
 _TRANSACTIONS_RATE_MIN: Final = 80
 """At a lower rate, too few transactions would overlap for a verdict."""
 _FAILOVERS_S: Final = 8

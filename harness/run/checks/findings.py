@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from enum import IntEnum, auto
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import UNSET
 
@@ -62,11 +62,11 @@ class EndedRun:
     is_in_search: bool = False
 
     @property
-    def level_of_gap(self) -> "Level":
+    def level_of_gap(self) -> Level:
         """The level of a gap in what the user asked for. A search decides that for all its runs."""
         return Level.OWED if self.is_in_search else Level.INCONCLUSIVE
 
-    def level_of_gap_in(self, faults: Iterable[str]) -> "Level":
+    def level_of_gap_in(self, faults: Iterable[str]) -> Level:
         """The level of a gap in these faults, which is a note if gong has chosen them itself."""
         return Level.NOTE if {*faults}.isdisjoint(self.options.named_faults) else self.level_of_gap
 
@@ -147,7 +147,7 @@ class Finding:
         )
 
 
-Check: TypeAlias = Callable[[EndedRun], Iterable[Finding]]
+type Check = Callable[[EndedRun], Iterable[Finding]]
 
 UNLESS_FAILED: Final[tuple[Outcome, ...]] = ("passed", "undecided")
 """What a failed run did not cover is beside the point."""

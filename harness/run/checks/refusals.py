@@ -38,7 +38,7 @@ def has_own_operations(workload: Workload | None) -> bool:
 
 def predictions_of(
     workload: Workload | None, history: History, verdict: Verdict | None
-) -> "Predictions | None":
+) -> Predictions | None:
     """Return the predictions of a workload's own model, or None if it has no such model."""
     model = model_of(workload) if workload else None
     if workload is None or model is None or is_built_in(model) or isinstance(model, GuaranteeModel):

@@ -13,7 +13,7 @@ Errors fail the run, unless the user's model has them too. The rest leaves it un
 """
 
 from http import HTTPStatus
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from gong.checker.models.built_in import is_built_in
 from gong.harness.cluster.clients import NO_ANSWER
@@ -23,7 +23,7 @@ from gong.harness.workloads.custom import model_of
 from gong.harness.workloads.steering import is_served
 from gong.history import Fail, Ok, Response
 
-Answer: TypeAlias = Literal["served", "refused", "error", "unclear"]
+type Answer = Literal["served", "refused", "error", "unclear"]
 _HTTP_ERRORS: Final = range(300, 600)
 
 

@@ -173,7 +173,7 @@ async def wait_quiet(
         await wait.pause()
 
 
-def _end_without_change(wait: "_Wait") -> Quiet | None:
+def _end_without_change(wait: _Wait) -> Quiet | None:
     """Return how the wait ends now that the results have stayed the same, or None if it goes on."""
     if not wait.is_quiet:
         return None
@@ -185,7 +185,7 @@ def _end_without_change(wait: "_Wait") -> Quiet | None:
     return wait.ended("quiet")
 
 
-async def _end_despite_change(wait: "_Wait", violations: "_Violations") -> Quiet | None:
+async def _end_despite_change(wait: _Wait, violations: _Violations) -> Quiet | None:
     """Return how the wait ends although the results have just changed, or None if it goes on."""
     if wait.is_steady and not wait.is_broken:
         return wait.ended("periodic")

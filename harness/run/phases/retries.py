@@ -7,7 +7,7 @@ Reads need no retries, because the final reads ask each node for each key.
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
-from typing import Final, TypeAlias
+from typing import Final
 
 import trio
 
@@ -41,7 +41,7 @@ class Write:
     error: str = ""
 
 
-Send: TypeAlias = Callable[[Request, str], Awaitable[Write]]
+type Send = Callable[[Request, str], Awaitable[Write]]
 """Sends a request to a node, or with "" to any."""
 
 

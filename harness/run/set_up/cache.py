@@ -10,10 +10,10 @@ An entry appears by a rename. One that is damaged counts as missing.
 import fcntl
 import hashlib
 import os
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from compression import zstd
 from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
@@ -23,11 +23,6 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from gong.user_directories import cache_directory
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 BYTES_MAX: Final = 2 * 10**9
 AGE_MAX_NS: Final = 7 * 24 * 3600 * 10**9
@@ -56,7 +51,7 @@ class Entry:
                 blocks = self._read_blocks(file)
                 description = next(blocks)
                 target.writelines(blocks)
-        except (OSError, InvalidTag):
+        except OSError, InvalidTag:
             return None
         with suppress(OSError):  # the cache may be read-only
             os.utime(self._path)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import msgspec
 from xxhash import xxh3_128_hexdigest
@@ -15,7 +15,7 @@ from gong.harness.files.scratch import is_of_a_search
 from gong.harness.run.set_up import cache
 from gong.harness.virtual import supervisor
 
-State: TypeAlias = dict[str, tuple[int, int]]
+type State = dict[str, tuple[int, int]]
 """The size of each file, and the time of its last change."""
 
 _MIRRORS: Final = (".git", ".hg", ".svn", "__pycache__")
@@ -39,7 +39,7 @@ class UsedFiles(msgspec.Struct, frozen=True, kw_only=True):
     listed: frozenset[bytes] = frozenset()
     written: frozenset[bytes] = frozenset()
 
-    def __or__(self, other: "UsedFiles") -> "UsedFiles":
+    def __or__(self, other: UsedFiles) -> UsedFiles:
         return UsedFiles(
             named=self.named | other.named,
             listed=self.listed | other.listed,

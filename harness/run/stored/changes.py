@@ -14,7 +14,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 import msgspec
 import trio
@@ -40,7 +40,7 @@ _ROUNDING_S: Final = 1e-5
 """A request that takes as long as in the original must not wait, because that would be a change."""
 REMOVED: Final = "removed by gong shrink"
 
-_Outcome: TypeAlias = Literal["read", "wrote", "failed", "unknown"]
+type _Outcome = Literal["read", "wrote", "failed", "unknown"]
 
 
 class Branch(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

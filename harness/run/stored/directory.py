@@ -27,7 +27,7 @@ from datetime import UTC, datetime
 from hashlib import sha256
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -43,8 +43,6 @@ from gong.history.files.atomic_file import written_whole
 _NAME_MAX: Final = 40
 _REFERENCE: Final = re.compile(r"(?P<file>[^/]+)\.py(?::(?:test|workload)|(?P<variable>:\w+))?$")
 _PYTEST_FUNCTION: Final = re.compile(r"[^\[]*::(?P<function>\w+)")
-
-_Stored = TypeVar("_Stored")
 
 
 class _StoredRun(msgspec.Struct):
@@ -114,7 +112,7 @@ class RunDirectory:
         self.path = path
 
     @classmethod
-    def create(cls, options: RunOptions, *, model: str = "kv") -> "RunDirectory":
+    def create(cls, options: RunOptions, *, model: str = "kv") -> RunDirectory:
         """Create the directory, write `run.json`, and point `latest` at it.
 
         `model` names the model against which the history will be checked.
@@ -191,7 +189,7 @@ class RunDirectory:
         with written_whole(self.path / "result.json") as file:
             file.write(_encoded(result.as_json()))
 
-    def move_into(self, out: Path, *, is_latest: bool = True) -> "RunDirectory":
+    def move_into(self, out: Path, *, is_latest: bool = True) -> RunDirectory:
         """Move the directory within its file system, and by default point `latest` in `out` at it."""
         moved = RunDirectory(new_directory(out, self.path.name))
         self.path.replace(moved.path)
@@ -211,7 +209,7 @@ class RunDirectory:
     def _write(self, name: str, content: Mapping[str, Any]) -> None:
         (self.path / name).write_bytes(_encoded(content))
 
-    def _read(self, name: str, kind: type[_Stored]) -> _Stored:
+    def _read[Stored](self, name: str, kind: type[Stored]) -> Stored:
         return read_json(self.path / name, kind, expected=EXPECTED)
 
     @staticmethod

@@ -165,9 +165,7 @@ def _has_secret(path: Path, secrets: Secrets) -> bool:
             return False
         with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as text:
             parts = {p for s in secrets.spellings for p in (s[:_PART_BYTES], s[-_PART_BYTES:])}
-            # Before Python 3.11.5, `mmap.find` reads one byte past the end of the mapping. That
-            # is a SIGSEGV if the file fills its last page, as a buffered log does.
-            is_known = any(re.search(re.escape(each), text) for each in (*parts, *_COLOUR_STARTS))
+            is_known = any(text.find(each) >= 0 for each in (*parts, *_COLOUR_STARTS))
             return is_known or any(pattern.search(text) for pattern in MARKED)
 
 

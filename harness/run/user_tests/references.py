@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 from traceback import walk_stack
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.checker import Model, find_model
 from gong.checker.models.by_name import BUILT_IN_NAMES
@@ -18,8 +18,6 @@ UNNAMED: Final = "<unnamed>"
 PYTEST: Final = "<pytest>"
 """Stands for a test function that uses the fixture `system`."""
 
-_T = TypeVar("_T")
-
 
 def is_reference(text: str) -> bool:
     """Return whether the text has the form `FILE.py` or `FILE.py:NAME`."""
@@ -31,7 +29,7 @@ def is_compose_file(text: str) -> bool:
     return text.endswith((".yaml", ".yml"))
 
 
-def load_reference(reference: str, kind: type[_T]) -> _T:
+def load_reference[T](reference: str, kind: type[T]) -> T:
     """Run the file and return its object. NAME defaults to the name of `kind` in lower case.
 
     The object is an instance or a subclass of `kind`. Raises InputError.
@@ -74,7 +72,7 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
             f"{file} has no gong.{kind.__name__} called {name}; it defines "
             f"{', '.join(defined) or 'none'}"
         )
-    found: _T = defined[name]
+    found: T = defined[name]
     return found
 
 

@@ -9,7 +9,7 @@ tries, and never the verdict on a run.
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
 
@@ -31,8 +31,8 @@ NAMES_MAX: Final = 5000
 _GONE_AFTER_SEARCHES, _GONE_AFTER_RUNS = 3, 200
 """A point is dropped if it has been absent for both. A few short searches can miss a rare point."""
 
-Subject: TypeAlias = Literal["crash points", "calls", "events", "choices", "assertions"]
-_Count: TypeAlias = Annotated[int, Meta(ge=0, le=2**62)]
+type Subject = Literal["crash points", "calls", "events", "choices", "assertions"]
+type _Count = Annotated[int, Meta(ge=0, le=2**62)]
 
 
 class Cell(Struct, array_like=True):

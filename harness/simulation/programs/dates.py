@@ -67,6 +67,6 @@ def are_asked_for(module: str) -> bool:
     """Whether the module's code asks for the current time."""
     try:
         source = inspect.getsource(sys.modules[module])
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return True  # interactive or generated code has no source
     return re.search(r"\.(now|today|utcnow)\b", source) is not None

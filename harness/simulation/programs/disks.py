@@ -31,7 +31,7 @@ class LifeDisk:
         self._stored = stored
         self._open: dict[SimulatedFile, None] = {}
 
-    def open(self, path: Path | str) -> "LifeFile":
+    def open(self, path: Path | str) -> LifeFile:
         """Open or create a file. Raise `StorageError` if it is already open."""
         self._life.check()
         file = self._stored.open(Path(path))

@@ -11,9 +11,7 @@ every version of Python, which `random.Random` does not guarantee.
 from collections.abc import Sequence
 from hashlib import blake2b
 from random import Random
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 MILLION: Final = 1_000_000
 """Probabilities are given in parts per million."""
@@ -35,7 +33,7 @@ class Draws:
     def __init__(self, seed: int) -> None:
         self.seed: Final = seed
 
-    def stream(self, *name: str | int) -> "Stream":
+    def stream(self, *name: str | int) -> Stream:
         """Return the named stream, at its beginning. Equal names give equal streams."""
         text = repr((self.seed, *name)).encode()
         return Stream(int.from_bytes(blake2b(text, digest_size=8).digest(), "big"))
@@ -72,11 +70,11 @@ class Stream:
         """Return True with a probability of `parts` per million. This always uses one draw."""
         return self.below(MILLION) < parts
 
-    def choice(self, items: Sequence[T]) -> T:
+    def choice[T](self, items: Sequence[T]) -> T:
         """Return a random item."""
         return items[self.below(len(items))]
 
-    def weighted(self, weights: Sequence[tuple[T, int]]) -> T:
+    def weighted[T](self, weights: Sequence[tuple[T, int]]) -> T:
         """Return a random item, with a probability proportional to its weight."""
         left = self.below(sum(weight for _, weight in weights))
         for item, weight in weights:
@@ -85,14 +83,14 @@ class Stream:
                 return item
         raise AssertionError("the weights changed during the draw")
 
-    def shuffled(self, items: Sequence[T]) -> list[T]:
+    def shuffled[T](self, items: Sequence[T]) -> list[T]:
         """Return the items in random order (a Fisher-Yates shuffle)."""
         left, order = list(items), []
         while left:
             order.append(left.pop(self.below(len(left))))
         return order
 
-    def sample(self, items: Sequence[T], count: int) -> list[T]:
+    def sample[T](self, items: Sequence[T], count: int) -> list[T]:
         """Return `count` of the items, in random order."""
         return self.shuffled(items)[:count]
 

@@ -115,7 +115,7 @@ class SimulatedDisk:
 
     # The `Disk` interface.
 
-    def open(self, path: Path) -> "SimulatedFile":
+    def open(self, path: Path) -> SimulatedFile:
         """Open or create `path` in an existing directory. Raise `StorageError` if it is open."""
         contents = self._files.get(path)
         if contents is None:

@@ -26,7 +26,7 @@ from gong.harness.simulation.programs.rates import Rates, sync_time
 from gong.harness.simulation.programs.scheduling import creation
 from gong.harness.simulation.programs.trace import Trace
 
-CURRENT: Final[ContextVar["Life | None"]] = ContextVar("CURRENT", default=None)
+CURRENT: Final[ContextVar[Life | None]] = ContextVar("CURRENT", default=None)
 """The incarnation that the current task belongs to, or None outside a simulation."""
 
 OUTSIDE: Final = "outside"
@@ -71,7 +71,7 @@ class Ending(Enum):
 class Life:
     """One incarnation of a program on a host. The program receives it as its argument."""
 
-    def __init__(self, host: "Host", number: int) -> None:
+    def __init__(self, host: Host, number: int) -> None:
         self.host: Final = host
         self.number: Final = number
         """The number of this incarnation on its host, starting from 1."""
@@ -190,7 +190,7 @@ class SimulatedWorld(Protocol):
     def stream(self, *name: str | int) -> Stream:
         """Return a random stream that depends only on the seed and `name`."""
 
-    def find(self, name: str, /) -> "Host | None":
+    def find(self, name: str, /) -> Host | None:
         """Return the named host, or None if it does not exist."""
 
     def begin(

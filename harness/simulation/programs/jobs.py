@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextvars import Context, copy_context
 from functools import partial
 from threading import Lock, Thread  # noqa: TID251 - Trio's own threads are what this replaces
-from typing import Any, Final, Generic, TypeVar, cast
+from typing import Any, Final, cast
 
 import trio
 
@@ -18,8 +18,6 @@ from gong.harness.simulation.programs.draws import Stream
 from gong.harness.simulation.programs.hosts import CURRENT, JOB, HostCrashed, Life
 from gong.harness.simulation.programs.rates import SECOND, US
 from gong.harness.simulation.programs.watchdog import Hung
-
-T = TypeVar("T")
 
 _sleep_forever: Final = trio.sleep_forever
 
@@ -110,7 +108,7 @@ class Job:
         self.owed += duration
 
 
-class _Call(Generic[T]):
+class _Call[T]:
     """A function that is being executed by a worker thread."""
 
     def __init__(self, life: Life, worker: _Worker, function: Callable[[], T]) -> None:
@@ -152,7 +150,7 @@ class Threads:
         self._spawn = spawn
         self._idle: list[_Worker] = []
 
-    async def run_sync(
+    async def run_sync[T](
         self,
         sync_fn: Callable[..., T],
         *args: Any,  # noqa: ANN401 - as Trio's
@@ -175,7 +173,7 @@ class Threads:
             worker.end()
         self._idle.clear()
 
-    async def _run(self, life: Life, function: Callable[[], T], may_abandon: bool) -> T:
+    async def _run[T](self, life: Life, function: Callable[[], T], may_abandon: bool) -> T:
         await trio.lowlevel.checkpoint_if_cancelled()
         life.check()
         # Use an empty context, so that no note says that the host has started a real thread.
@@ -193,7 +191,7 @@ class Threads:
         return call.result()
 
     async def _finish(
-        self, life: Life, call: "_Call[Any]", wait: int, done: trio.Event | None
+        self, life: Life, call: _Call[Any], wait: int, done: trio.Event | None
     ) -> None:
         """Give the thread turns until its call ends."""
         await _sleep_shielded(life, wait)

@@ -186,7 +186,7 @@ class Network:
 
     # Messages in flight.
 
-    def _fate(self, stream: SimulatedStream) -> "tuple[int, _Then]":
+    def _fate(self, stream: SimulatedStream) -> tuple[int, _Then]:
         """Draw a message's delay and what happens when it is due."""
         world, link = self._world, stream.link
         rates = world.rates

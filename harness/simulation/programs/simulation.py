@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from types import FunctionType
-from typing import Final, Generic, TypeVar
+from typing import Final
 from weakref import WeakKeyDictionary
 
 import trio
@@ -45,8 +45,6 @@ from gong.harness.simulation.programs.substitutes import substitutes
 from gong.harness.simulation.programs.trace import Trace
 from gong.harness.simulation.programs.watchdog import STEPS_MAX, STUCK_S, Hung, Watchdog
 from gong.node.runtime.nursery import bare_errors
-
-T = TypeVar("T")
 
 CALM: Final = Rates(delay_min=100 * US, delay_mean=400 * US, sync_mean=2 * MS)
 """A healthy network and healthy disks. A crash loses everything that was not synced."""
@@ -247,7 +245,7 @@ class Simulation(trio.abc.Instrument):
         life = task.context.get(CURRENT)
         return life is not None and life.divert(task)
 
-    async def run(self, main: Callable[["Simulation"], Awaitable[T]], limit_s: float) -> T:
+    async def run[T](self, main: Callable[[Simulation], Awaitable[T]], limit_s: float) -> T:
         """Run the whole simulation. This is the main task of `trio.run`."""
         self.make_ready = watch_ready_tasks(self.divert)
         result: list[T] = []
@@ -284,7 +282,7 @@ class Simulation(trio.abc.Instrument):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Simulated(Generic[T]):
+class Simulated[T]:
     """The outcome of a finished simulation."""
 
     result: T
@@ -300,7 +298,7 @@ class Simulated(Generic[T]):
     """What the simulation could not isolate, and the doubts that `known_failure` has accepted."""
 
 
-def simulate(
+def simulate[T](
     main: Callable[[Simulation], Awaitable[T]],
     *,
     seed: int,

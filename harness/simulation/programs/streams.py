@@ -41,20 +41,20 @@ _INFO: Final = struct.Struct("=2xB21xI")
 class Carrier(Protocol):
     """The part of `Network` that streams and listeners use."""
 
-    def send(self, stream: "SimulatedStream", data: bytes, /) -> None:
+    def send(self, stream: SimulatedStream, data: bytes, /) -> None:
         """Send a segment, or the end-of-stream marker, from `stream` to its peer."""
 
-    def send_reset(self, stream: "SimulatedStream", /) -> None:
+    def send_reset(self, stream: SimulatedStream, /) -> None:
         """Send `stream` a reset, because its peer is gone."""
 
-    def forget(self, listener: "SimulatedListener", port: int, /) -> None:
+    def forget(self, listener: SimulatedListener, port: int, /) -> None:
         """Remove a listener."""
 
 
 class SimulatedSocket:
     """The few methods of a socket that programs call on a stream or a listener."""
 
-    stream: "SimulatedStream | None" = None
+    stream: SimulatedStream | None = None
     """The stream that owns this socket, or None for the socket of a listener."""
 
     def __init__(self, own: tuple[str, int], peer: tuple[str, int] | None = None) -> None:
@@ -146,7 +146,7 @@ class SimulatedStream(trio.abc.HalfCloseableStream):
             raise trio.BusyResourceError("another task is sending on this stream")
         try:
             self._check_send()
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             return 0
         piece = bytes(data[: WINDOW - self.outstanding])
         if piece:
@@ -362,7 +362,7 @@ class SimulatedListener(trio.abc.Listener[SimulatedStream]):
             while True:
                 try:
                     self._arrived.receive_nowait().close()
-                except (trio.WouldBlock, trio.ClosedResourceError):
+                except trio.WouldBlock, trio.ClosedResourceError:
                     break
         self._sender.close()
         self._arrived.close()

@@ -15,15 +15,13 @@ import threading  # noqa: TID251 - only to identify the main thread
 from collections import Counter
 from collections.abc import Callable
 from types import FrameType
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
 from gong.harness.simulation.programs.hosts import CURRENT
 from gong.harness.simulation.programs.rates import SECOND
 from gong.harness.simulation.programs.scheduling import creation
-
-T = TypeVar("T")
 
 STEPS_MAX: Final = 200_000
 """The limit on task steps at one virtual instant. Reaching it takes seconds of real time, and it is
@@ -93,7 +91,7 @@ class Watchdog:
         if self._steps % _LOOK_EVERY == 0:
             self._look()
 
-    def run(self, call: Callable[[], T]) -> T:
+    def run[T](self, call: Callable[[], T]) -> T:
         """Return the result of `call()`, interrupting any code in it that never yields."""
         if threading.current_thread() is not threading.main_thread():
             return call()

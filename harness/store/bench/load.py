@@ -120,7 +120,7 @@ class LoadClient:
             try:
                 await self._pipeline.open()
                 await self._load()
-            except (Rejected, Indeterminate):
+            except Rejected, Indeterminate:
                 self._samples.errors += max(len(self._begun), 1)
                 self._begun.clear()
         await self._pipeline.aclose()

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final
 from uuid import uuid4
 
 import dask.config
@@ -18,9 +18,6 @@ from distributed.scheduler import KilledWorker, NoWorkerError
 from gong.harness.errors import InputError, WorkLost, as_input_error
 from gong.harness.workers.dask.files import pack_for_workers
 from gong.harness.workers.dask.helper import Session, build, mismatch, run_task
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _CONNECT_TIMEOUT_S: Final = 5
 _FIRST_WORKER_TIMEOUT_S: Final = 30
@@ -41,7 +38,7 @@ class Workers(Executor):
         # As the result of a task, the archive reaches each worker once and survives their loss.
         self._files = client.submit(bytes, files, pure=False)
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Start a task. Its future raises WorkLost if Dask gives it up."""
         call = pickle.dumps(partial(fn, *args, **kwargs))
         task = self._executor.submit(run_task, self._session, self._files, call)
@@ -58,7 +55,7 @@ def _pass_on(future: Future[Any], task: Future[bytes]) -> None:
         result, error = None, WorkLost("every worker that tried a task was lost")
     except NoWorkerError:
         result, error = None, WorkLost("the scheduler has no workers left")
-    except (CancelledError, OSError):
+    except CancelledError, OSError:
         result, error = None, WorkLost("the scheduler was lost, or it cancelled a task")
     except Exception as other:
         result, error = None, other

@@ -4,15 +4,13 @@ Requests and responses to other shards are batched, and sent with the next `Read
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from gong.node.core.mdl.messages import Chain, Coordinate, Coordinated, ShardMessage, Tag
 from gong.node.core.mdl.state import OrderedState
 from gong.node.core.outbox import Outbox
 from gong.node.dispatch import NO_TERM, Term
 from gong.node.types import ReplicaId, ReplicaInfo
-
-_Item = TypeVar("_Item")
 
 
 class Shards:
@@ -126,7 +124,7 @@ class Shards:
         for collected in (self._questions, self._certain, self._failed, self._lost):
             collected.clear()
 
-    def parts(self, items: list[_Item]) -> Iterator[list[_Item]]:
+    def parts[Item](self, items: list[Item]) -> Iterator[list[Item]]:
         """Split `items` into lists that each fit into one message."""
         for first in range(0, len(items), self._tags_max):
             yield items[first : first + self._tags_max]

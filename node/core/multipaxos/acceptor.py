@@ -41,7 +41,7 @@ class Acceptor:
         """The initial members, if the journal records them."""
 
     @classmethod
-    def restored(cls, records: Iterable[Record], snapshot_slot: int = 0) -> "Acceptor":
+    def restored(cls, records: Iterable[Record], snapshot_slot: int = 0) -> Acceptor:
         """Rebuild an acceptor from the durable `records` in its journal.
 
         `snapshot_slot` is the last slot of its newest durable snapshot. The snapshot may be ahead

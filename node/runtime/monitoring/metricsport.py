@@ -80,7 +80,7 @@ class MetricsPort:
                         await self._answer(stream, h11.Connection(h11.SERVER))
                     except h11.RemoteProtocolError:
                         await _send_quietly(stream, _NOT_HTTP)
-                    except (trio.BrokenResourceError, trio.ClosedResourceError):
+                    except trio.BrokenResourceError, trio.ClosedResourceError:
                         return  # the client left before it received the page
 
     async def _answer(self, stream: trio.abc.Stream, http: h11.Connection) -> None:
@@ -130,5 +130,5 @@ class MetricsPort:
 async def _send_quietly(stream: trio.abc.Stream, data: bytes) -> None:
     try:
         await stream.send_all(data)
-    except (trio.BrokenResourceError, trio.ClosedResourceError):
+    except trio.BrokenResourceError, trio.ClosedResourceError:
         return

@@ -194,7 +194,7 @@ class Connection:
         else:
             self._connections.output.update(self, self.unsent_bytes)
 
-    def __aiter__(self) -> "Connection":
+    def __aiter__(self) -> Connection:
         """Messages until the other side closes; raises WireError for anything else."""
         return self
 
@@ -351,5 +351,5 @@ class Connection:
         with trio.move_on_after(1, shield=True):
             try:
                 await self._stream.send_all(data)
-            except (trio.BrokenResourceError, trio.ClosedResourceError, trio.BusyResourceError):
+            except trio.BrokenResourceError, trio.ClosedResourceError, trio.BusyResourceError:
                 return

@@ -73,7 +73,7 @@ class _SlowSending(trio.abc.Stream):
             self._is_sending = True
             try:
                 await self._stream.send_all(data)
-            except (trio.BrokenResourceError, trio.ClosedResourceError):
+            except trio.BrokenResourceError, trio.ClosedResourceError:
                 self._is_broken = True
             self._is_sending = False
             self._has_moved.set()
@@ -146,7 +146,7 @@ class _SlowStream(_SlowSending):
         while data != _END:
             try:
                 data = bytes(await self._stream.receive_some(_CHUNK_BYTES))
-            except (trio.BrokenResourceError, trio.ClosedResourceError):
+            except trio.BrokenResourceError, trio.ClosedResourceError:
                 self._is_broken, data = True, _END
             self._later.call(self._due(), partial(self._to_receive.send_nowait, data))
 

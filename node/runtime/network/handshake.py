@@ -9,7 +9,7 @@ timeout.
 
 import socket
 from collections.abc import Mapping
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 import trio
 
@@ -39,10 +39,7 @@ class Hello(Protocol):
     def cluster(self) -> str: ...  # noqa: D102
 
 
-HelloT = TypeVar("HelloT", bound=Hello)
-
-
-Kinds = Mapping[Speaker, type[HelloT] | tuple[type[HelloT], ...]]
+type Kinds[HelloT: Hello] = Mapping[Speaker, type[HelloT] | tuple[type[HelloT], ...]]
 """The first message that is expected from each permitted kind of speaker."""
 
 
@@ -50,7 +47,9 @@ CLIENTS: Final[Kinds[ClientHello | ForwardHello]] = {Speaker.CLIENT: (ClientHell
 """The first messages that a replica's client port accepts."""
 
 
-async def expect_hello(connection: Connection, kinds: Kinds[HelloT], cluster: str) -> HelloT:
+async def expect_hello[HelloT: Hello](
+    connection: Connection, kinds: Kinds[HelloT], cluster: str
+) -> HelloT:
     """Receive the first message, and check its type and its cluster. Raises WireError."""
     with trio.move_on_after(HELLO_TIMEOUT_S):
         data = await connection.receive_preface(PREFACE_BYTES)

@@ -8,7 +8,7 @@ Two replicas with the same id would vote as one member, each unaware of the othe
 
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
@@ -33,8 +33,6 @@ from gong.node.wire.messages import (
     StatusRequest,
 )
 from gong.node.wire.preface import Speaker, preface
-
-T = TypeVar("T")
 
 _TWIN_S: Final = 0.5
 """How long to wait for a duplicate. It delays startup if the replica's address is unreachable."""
@@ -114,7 +112,7 @@ async def ask_status(
     return await ask(address, cluster, credentials, StatusRequest(), StatusReply)
 
 
-async def ask(
+async def ask[T](
     address: Address, cluster: str, credentials: Credentials | None, request: object, kind: type[T]
 ) -> T:
     """Send one request to a client port, and return its response, with the errors of `ask_status`."""

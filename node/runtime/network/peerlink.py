@@ -187,7 +187,7 @@ class PeerLink:
         """Send until the connection breaks; then back off, unless there is another one."""
         try:
             await self._send(stream)
-        except (trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
+        except trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError:
             if self._fresh is None and not self._refused_because:
                 _log.info("lost the connection to replica %s", self._peer)
         except (NotTrusted, ClusterMismatch, WrongPeer) as error:

@@ -13,15 +13,13 @@ import weakref
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Final, Protocol, TypeVar, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
 import trio
 
 from gong.node.core.interface import Image
 from gong.node.errors import StorageError
 from gong.node.runtime.forks import keep_from_children
-
-T = TypeVar("T")
 
 
 class DiskFile(Protocol):
@@ -100,7 +98,7 @@ class Disk(Protocol):
 class OsDisk:
     """The file system of this machine."""
 
-    def open(self, path: Path) -> "OsFile":
+    def open(self, path: Path) -> OsFile:
         """Open or create `path`, readable by its owner only, locked against a second process."""
         # Do not use O_APPEND: on Linux it makes pwrite() append and ignore its offset.
         flags = os.O_RDWR | os.O_CREAT | os.O_CLOEXEC
@@ -333,7 +331,7 @@ def _read(descriptor: int, start: int, stop: int) -> bytes:
     return chunks[0] if len(chunks) == 1 else b"".join(chunks)
 
 
-def _retry_for_descriptor(opens: Callable[[], T]) -> T:
+def _retry_for_descriptor[T](opens: Callable[[], T]) -> T:
     """Call `opens`, retrying while no descriptor is free, which is not a failure of the disk."""
     deadline = time.monotonic() + _TIMEOUT_S
     while True:

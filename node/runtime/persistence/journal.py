@@ -104,7 +104,7 @@ class Journal:
         disk: Disk,
         file: DiskFile,
         path: Path,
-        owner: "_Owner",
+        owner: _Owner,
         *,
         seed: int,
         length: int,
@@ -215,14 +215,14 @@ class Journal:
             self._failure = self._failure or error
             raise
 
-    def successor(self, records: Sequence[bytes]) -> "Successor":
+    def successor(self, records: Sequence[bytes]) -> Successor:
         """Durably write a new journal next to this one. Raises NoSpace, or StorageError.
 
         Another thread may use this journal meanwhile, but must not switch it.
         """
         return Successor(self._disk, _temporary_path(self.path), self._owner, records)
 
-    def switch_to(self, successor: "Successor") -> None:
+    def switch_to(self, successor: Successor) -> None:
         """Like `switch`, with a file that is already written. On NoSpace, that file is removed."""
         self._check_usable()
         failpoint("before-journal-switch")
@@ -270,7 +270,7 @@ class Successor:
     failed fsync left on the disk.
     """
 
-    def __init__(self, disk: Disk, path: Path, owner: "_Owner", records: Sequence[bytes]) -> None:
+    def __init__(self, disk: Disk, path: Path, owner: _Owner, records: Sequence[bytes]) -> None:
         self._disk = disk
         self._path = path
         groups = _in_groups(records)

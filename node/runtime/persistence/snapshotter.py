@@ -16,7 +16,7 @@ from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from functools import partial
 from threading import Lock  # noqa: TID251 - it is needed after Trio has ended
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -30,8 +30,6 @@ from gong.node.runtime.persistence.snapshots import Policy, Writer, reads_of, sa
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.state_machine.snapshot import Capture, State
 from gong.node.wire.messages import Affiliation
-
-_T = TypeVar("_T")
 
 _log = logger("snapshots")
 
@@ -192,8 +190,8 @@ class Snapshotter:
         saved = await self._save(received.slot, parts)
         return SnapshotSaved(with_members(saved, state), state)
 
-    async def _in_thread(self, step: Callable[..., _T], *arguments: object) -> _T:
-        def locked() -> _T:
+    async def _in_thread[T](self, step: Callable[..., T], *arguments: object) -> T:
+        def locked() -> T:
             with self._writing:
                 return step(*arguments)
 
@@ -222,7 +220,7 @@ class Snapshotter:
         return snapshot
 
 
-async def _in_turns(parts: Iterable[bytes]) -> AsyncGenerator[bytes, None]:
+async def _in_turns(parts: Iterable[bytes]) -> AsyncGenerator[bytes]:
     """Join the parts into larger chunks, and let other tasks run after each part."""
     waiting: list[bytes] = []
     size = 0

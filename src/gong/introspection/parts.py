@@ -1,15 +1,13 @@
-"""List the parts of an object alike on all versions of Python, without running its code.
+"""List the parts of an object without running its code.
 
-Python creates an instance's `__dict__` only on demand, which changes what `gc.get_referents` reports. Python
-3.13.0 even then keeps the values in the instance, and reports none for the dictionary.
+Python creates an instance's `__dict__` only on demand, which changes what `get_referents` reports.
 """
 
-import gc
-import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import cache, cached_property, partial, partialmethod
+from gc import get_referents
 from types import (
     FunctionType,
     GetSetDescriptorType,
@@ -20,8 +18,6 @@ from types import (
 from typing import Any, Final
 
 from xxhash import xxh3_64_digest
-
-_MAY_HIDE: Final = sys.version_info[:2] == (3, 13)
 
 DESCRIPTORS: Final = (staticmethod, classmethod, property, cached_property)
 """The types in which a class wraps its functions."""
@@ -53,7 +49,7 @@ def attributes_of(value: object) -> dict[str, Any]:
 
 def captured_by(function: FunctionType) -> list[Any]:
     """Return the values in a function's closure. An unbound variable has none."""
-    return gc.get_referents(*function.__closure__ or ())
+    return get_referents(*function.__closure__ or ())
 
 
 def wrapped_by(value: object) -> Iterable[Any]:
@@ -75,7 +71,7 @@ def wrapped_by(value: object) -> Iterable[Any]:
         case Cached():
             found = (value.__wrapped__,)
         case ContextVar():
-            found = gc.get_referents(value)  # includes the default, which has no attribute
+            found = get_referents(value)  # includes the default, which has no attribute
         case MappingProxyType():
             found = tuple(value.values())
         case tuple() | frozenset():
@@ -103,23 +99,4 @@ def parts_of(value: Any) -> list[Any]:  # noqa: ANN401 - any object
         return referents
     values = list(attributes.values())
     left_out = {id(attributes), id(kind)}
-    if _MAY_HIDE and id(attributes) not in map(id, referents):
-        left_out.update(map(id, values))  # the instance has reported these instead
     return values + [one for one in referents if id(one) not in left_out]
-
-
-def hidden_dictionaries(objects: Iterable[object]) -> list[Any]:
-    """Return the `__dict__` of each instance, if `get_referents` may report only its values."""
-    found = map(dictionary_of, objects if _MAY_HIDE else ())
-    return [one for one in found if one is not None]
-
-
-def _with_hidden_values(*objects: object) -> list[Any]:
-    found: list[Any] = []
-    for one in objects:
-        referents = gc.get_referents(one)
-        found += one.values() if type(one) is dict and not referents else referents
-    return found
-
-
-get_referents: Final = _with_hidden_values if _MAY_HIDE else gc.get_referents

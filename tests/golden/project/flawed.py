@@ -41,7 +41,7 @@ class Client:
             try:
                 self.served_by = node.name
                 return ask(node, *words)
-            except (Refused, ConnectionRefusedError):
+            except Refused, ConnectionRefusedError:
                 continue
         self.served_by = last.name
         return ask(last, *words)

@@ -44,7 +44,7 @@ async def write_until_refused(store: KvClient) -> list[str]:
                 await store.put(key, VALUE)
             except NoSpace:
                 return written
-            except (Indeterminate, Rejected):
+            except Indeterminate, Rejected:
                 continue  # the leader has changed, or a busy machine has used up the timeout
             written.append(key)
 

@@ -105,7 +105,7 @@ def events_of(rng: random.Random, model: Model) -> list[Row]:
 def said(judge: Callable[[], str]) -> str:
     try:
         return str(judge())
-    except (HistoryError, CheckerError):
+    except HistoryError, CheckerError:
         return "refused"
 
 

@@ -209,7 +209,7 @@ def outcome_of(data, name):
     level = "serializable" if model == "txn-rw-register" else None
     try:
         return gong.check(gong.load(BytesIO(data)), model, consistency=level, shrink=False).outcome
-    except (HistoryError, CheckerError):
+    except HistoryError, CheckerError:
         return "refused"
 
 

@@ -16,7 +16,7 @@ from decimal import Decimal
 from enum import Enum
 from functools import partial
 from random import Random
-from typing import Generic, TypeVar
+from typing import TypeVar
 from uuid import uuid4
 
 import attrs
@@ -36,7 +36,7 @@ LIBRARIES = ["dataclass", "dataclass slots", "attrs", "attrs slots", "pydantic"]
 NO_LIMITS = {"rate": [None]}
 
 
-class Cell(Generic[T]):
+class Cell[T]:
     def __init__(self, content):
         self.content = content
 
@@ -162,7 +162,7 @@ def described(value):
 def outcome(function, *arguments, **named):
     try:
         return described(function(*arguments, **named))
-    except (gong.Rejected, gong.NotEncodable):
+    except gong.Rejected, gong.NotEncodable:
         raise
     except Exception as error:
         return "raised", type(error)

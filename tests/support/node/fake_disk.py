@@ -73,7 +73,7 @@ class FakeDisk:
 
     # What a Disk does.
 
-    def open(self, path: Path) -> "FakeFile":
+    def open(self, path: Path) -> FakeFile:
         self.raise_fault("open")
         contents = self._files.setdefault(path, _Contents())
         if contents.opened_in_life == self._life:

@@ -182,7 +182,7 @@ class Fuzzer:
                     return
                 await stream.send_eof()
                 await self._listen(stream)
-        except (OSError, trio.BrokenResourceError):
+        except OSError, trio.BrokenResourceError:
             self.tally.cut += 1
 
     async def _listen(self, stream: trio.SocketStream) -> None:
@@ -200,7 +200,7 @@ class Fuzzer:
                 self.tally.half_open += 1
                 await stream.send_all(data)
                 await self._listen(stream)
-        except (OSError, trio.BrokenResourceError):
+        except OSError, trio.BrokenResourceError:
             self.tally.cut += 1
 
 

@@ -29,7 +29,7 @@ class Replica:
     """One life."""
 
     def __init__(
-        self, net: "Net", me: int, records: Sequence[Any] = (), snapshot: Snapshot | None = None
+        self, net: Net, me: int, records: Sequence[Any] = (), snapshot: Snapshot | None = None
     ) -> None:
         self._net, self._me = net, me
         self._store = KeyValueStore()

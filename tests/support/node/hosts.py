@@ -25,13 +25,13 @@ Event = Received[Message] | Input
 class Observer:
     """Sees what happens; does nothing."""
 
-    def on_ready(self, host: "Host", ready: Ready[Message, Record]) -> None:
+    def on_ready(self, host: Host, ready: Ready[Message, Record]) -> None:
         """Before it is carried out."""
 
-    def on_sent(self, host: "Host", envelope: Envelope[Message], *, after_persist: bool) -> None:
+    def on_sent(self, host: Host, envelope: Envelope[Message], *, after_persist: bool) -> None:
         """A message leaves `host`, for a peer or for `host` itself."""
 
-    def on_stepped(self, host: "Host") -> None:
+    def on_stepped(self, host: Host) -> None:
         """`host` has carried out all its work."""
 
 

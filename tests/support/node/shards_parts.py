@@ -47,7 +47,7 @@ class Host:
 
     replica: ReplicaId
     shard: int
-    machine: "Watching"
+    machine: Watching
     core: Mdl | None = None
     records: list[Any] = field(default_factory=list)
     saved: SnapshotSaved | None = None

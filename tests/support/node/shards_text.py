@@ -91,5 +91,5 @@ def answer_text(
             return type(answer).__name__.lower()
 
 
-def _list(texts: "map[str]") -> str:
+def _list(texts: map[str]) -> str:
     return ",".join(texts)

@@ -78,7 +78,7 @@ class Talker:
 
 
 class _Listener(trio.abc.Listener[MemoryStream]):
-    def __init__(self, network: "FakeNetwork", address: Address) -> None:
+    def __init__(self, network: FakeNetwork, address: Address) -> None:
         self._network = network
         self._address = address
         self.arrivals, self._arrived = trio.open_memory_channel[MemoryStream](100)

@@ -101,7 +101,7 @@ def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     return _merged(order)
 
 
-def _sorted(entries: list[_Entry]) -> "list[_Entry] | _Removal":
+def _sorted(entries: list[_Entry]) -> list[_Entry] | _Removal:
     """Return the queue order, or the state of the sort when no item can be removed."""
     removal = _Removal(entries)
     order: list[_Entry] = []

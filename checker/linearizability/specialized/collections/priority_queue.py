@@ -90,7 +90,7 @@ def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     return [entry[5] for entry in keyed]
 
 
-def _moments_of(item: Lifetime, ceiling: "_Ceiling") -> list[int] | ItemOperation:
+def _moments_of(item: Lifetime, ceiling: _Ceiling) -> list[int] | ItemOperation:
     """Return the moments of the insert, the peeks and the poll, or a span that has no moment."""
     own = rank(item.value)
     polled = ceiling.first(item.take, own)

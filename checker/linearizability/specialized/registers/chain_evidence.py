@@ -66,7 +66,7 @@ class ValueNode(Struct, eq=False):
     """None for the initial value."""
     value: Hashable
     reads: list[Operation]
-    follower: "ValueNode | None" = None
+    follower: ValueNode | None = None
 
 
 class ValueChain(Struct):

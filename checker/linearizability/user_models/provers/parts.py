@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain, islice, repeat, zip_longest
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.checker.explain.diagnosis.own_models import difference_in_part
 from gong.checker.explain.findings import mentions_in
@@ -44,8 +44,6 @@ from gong.checker.models.source.tracing import UntraceableError
 from gong.checker.support.records import fields_of
 from gong.checker.support.shrink_steps import Part, PartKind, Rule, Step
 from gong.checker.values import Value, scalars
-
-T = TypeVar("T")
 
 Parts = tuple[Part, ...]
 
@@ -286,7 +284,7 @@ def _is_record(value: State, initial: State) -> bool:
     return fields_of(value) is not None
 
 
-def _emptying(queue: deque[T]) -> Iterator[T]:
+def _emptying[T](queue: deque[T]) -> Iterator[T]:
     while queue:
         yield queue.popleft()
 

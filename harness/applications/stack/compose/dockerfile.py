@@ -147,5 +147,5 @@ def _json_form(text: str) -> list[str] | None:
 def _words(text: str, variables: Mapping[str, str]) -> list[str]:
     try:
         return [*map(Interpolation(variables), _json_form(text) or shlex.split(text))]
-    except (ValueError, InputError):  # this is shell code, as after RUN
+    except ValueError, InputError:  # this is shell code, as after RUN
         return text.split()

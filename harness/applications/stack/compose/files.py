@@ -5,7 +5,7 @@ import re
 from collections.abc import Mapping, Sequence
 from copy import deepcopy
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 import yaml
 from msgspec import ValidationError, convert
@@ -23,8 +23,8 @@ from gong.harness.applications.stack.compose.scalars import as_boolean, as_varia
 from gong.harness.applications.stack.procfile import text_of
 from gong.harness.errors import InputError, as_input_error
 
-_Tree: TypeAlias = dict[str, Any]
-_Place: TypeAlias = tuple[str, ...]
+type _Tree = dict[str, Any]
+type _Place = tuple[str, ...]
 
 _NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 _OVERRIDES: Final = (

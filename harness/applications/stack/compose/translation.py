@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from gong.harness.applications.stack.compose.containers import Resolved, build_of
 from gong.harness.applications.stack.compose.dockerfile import Stage
@@ -53,7 +53,6 @@ _ONE_SHOT: Final = re.compile(
 _CLIENT: Final = re.compile(r"\b(psql|createdb|pg_restore|mysql|mariadb|redis-cli|mc) ")
 _STAYS: Final = re.compile(r"\bsleep inf|\btail -[fF] ")
 """A service that prepares something often keeps running in this way."""
-_Value = TypeVar("_Value")
 _COMPLETED: Final = "service_completed_successfully"
 _OF_TESTS: Final = re.compile(r"(?i)e2e|test")
 _POLICIES: Final = {"none": "no", "any": "always", "unless-stopped": "always"}
@@ -112,7 +111,7 @@ class Translation:
         if unset := dict.fromkeys(project.interpolation.unset):
             self.deployment.remarks.append(f"These variables are not set: {', '.join(unset)}.")
 
-    def _by_service(self, arguments: Mapping[str, _Value]) -> dict[str, _Value]:
+    def _by_service[Value](self, arguments: Mapping[str, Value]) -> dict[str, Value]:
         """Accept the names of keyword arguments and of roles as those of services."""
         spelled = {to(name): name for to in (_role_of, _keyword, str) for name in self._containers}
         return {spelled.get(name, name): value for name, value in arguments.items()}

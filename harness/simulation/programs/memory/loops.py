@@ -57,7 +57,7 @@ class Loops:
     def lost(self) -> object | None:
         """Return a container whose iterator would not continue correctly, if there is one."""
         for key in list(self._found):
-            # Do not pass a variable: from Python 3.14 on, such an argument may not be counted.
+            # Do not pass a variable, because such an argument may not be counted.
             if getrefcount(self._found[key][0]) <= _OURS:
                 del self._found[key]  # the loop is over
                 continue

@@ -88,7 +88,7 @@ def _uses(code: CodeType) -> tuple[tuple[tuple[str, ...], bool], ...]:
 
 
 def _instructions(code: CodeType) -> Iterator[dis.Instruction]:
-    """Split the pairs that Python 3.13 and later combine, such as `STORE_FAST_LOAD_FAST`."""
+    """Split the pairs that Python combines, such as `STORE_FAST_LOAD_FAST`."""
     for instruction in dis.get_instructions(code):
         names = re.findall("(?:LOAD|STORE)_FAST", instruction.opname)
         if len(names) > 1:

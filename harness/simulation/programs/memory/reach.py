@@ -66,7 +66,7 @@ class Reach:
         self,
         found: Callable[[Holder], Image],
         found_random: Callable[[Random], None],
-        known: "Reach | None" = None,
+        known: Reach | None = None,
     ) -> None:
         """`found` is called for each holder, and returns the image to continue the search in.
 

@@ -59,5 +59,5 @@ def _copy(value: Any) -> Any:  # noqa: ANN401 - one of KINDS
     if isinstance(value, Cached):
         again = lru_cache(**value.cache_parameters())(value.__wrapped__)
         return update_wrapper(again, value.__wrapped__)
-    # `copy` supports counters only up to Python 3.13, so rebuild the counter from its repr.
+    # `copy` does not support counters, so rebuild the counter from its repr.
     return count(*literal_eval(f"({repr(value).removeprefix('count(').removesuffix(')')},)"))

@@ -15,19 +15,15 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Executor, Future, ProcessPoolExecutor
 from contextlib import contextmanager
 from threading import Thread  # noqa: TID251 - for workers, in which no Trio runs but a simulated one
-from typing import ParamSpec, TypeVar
 
 from gong.harness.concurrency.futures import uninterrupted
 from gong.harness.store.simulation.simulators import SIMULATORS
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class Inline(Executor):
     """Runs each task immediately in this process, for a single seed, a debugger or tests."""
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Call `fn` and return a completed future. Ctrl-C propagates."""
         future: Future[T] = Future()
         try:
@@ -38,7 +34,7 @@ class Inline(Executor):
 
 
 class _Pool(ProcessPoolExecutor):
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         with uninterrupted():
             return super().submit(fn, *args, **kwargs)
 

@@ -34,7 +34,7 @@ class Finished(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The real time that the worker took. This is the only figure that varies between runs."""
 
     @staticmethod
-    def of(seed: int, outcome: Outcome, seconds: float) -> "Finished":
+    def of(seed: int, outcome: Outcome, seconds: float) -> Finished:
         """Summarise the outcome of one run."""
         figures = msgspec.structs.asdict(outcome)
         del figures["world"]

@@ -81,7 +81,7 @@ class Replica:
         send: Callable[[ReplicaId, ReplicaId, Any], None],
         answer: Callable[[ReplicaId, int, Answer], None],
         send_digest: Callable[[ReplicaId, StateDigest], None],
-        guard: Callable[["Replica", Callable[[], None]], None],
+        guard: Callable[[Replica, Callable[[], None]], None],
     ) -> None:
         """`guard` runs a call, and cleans up if it raises `Died` or a violation."""
         self.number: Final = number

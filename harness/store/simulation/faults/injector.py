@@ -8,7 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from gong.harness.simulation.programs.draws import MILLION, Stream
 from gong.harness.simulation.programs.rates import MS
@@ -27,10 +27,8 @@ STROBE: Final = 20 * MS
 TIMEOUT: Final = 500 * MS
 """How long a fault waits for the situation that it targets."""
 
-ClusterT = TypeVar("ClusterT", bound=SimulatedCluster)
 
-
-class Injector(ABC, Generic[ClusterT]):
+class Injector[ClusterT: SimulatedCluster](ABC):
     """Injects the faults of one scenario. `end` heals those that are still active."""
 
     def __init__(self, cluster: ClusterT, spares: Iterable[ReplicaInfo], draws: Stream) -> None:

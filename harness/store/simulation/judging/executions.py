@@ -32,7 +32,7 @@ class _Progress:
     """For each key, how many of its writes were executed."""
     requests: dict[tuple[int, int], None] = field(default_factory=dict)
 
-    def copy(self) -> "_Progress":
+    def copy(self) -> _Progress:
         return _Progress(dict(self.changes), dict(self.requests))
 
 

@@ -123,7 +123,7 @@ class Probes:
             (protocol_choice, "parts_of", lambda _: watched),
         )
 
-    def make_core(self, *, replica: ReplicaId, settings: Settings, **named: Any) -> "_WatchedCore":  # noqa: ANN401 - as `MultiPaxos` takes them
+    def make_core(self, *, replica: ReplicaId, settings: Settings, **named: Any) -> _WatchedCore:  # noqa: ANN401 - as `MultiPaxos` takes them
         """A `CoreFactory`."""
         insides = _INSIDES.get(None)
         assert insides is not None, "the state machine of a replica is not watched"
@@ -146,7 +146,7 @@ class Probes:
             insides.report(insides.invariants.on_restored, insides.restored_slot)
         return _WatchedCore(insides)
 
-    def _make_machine(self, _: object) -> "_WatchedMachine":
+    def _make_machine(self, _: object) -> _WatchedMachine:
         insides = _Insides(self.look)
         _INSIDES.set(insides)
         insides.store = (

@@ -378,7 +378,7 @@ class World(Struct, frozen=True, kw_only=True):
         return json.encode(self)
 
     @staticmethod
-    def from_json(data: bytes) -> "World":
+    def from_json(data: bytes) -> World:
         """Decode the result of `to_json`."""
         world = json.decode(data, type=World)
         kind = _RENAMED_MESSAGES.get(world.rates.kind, world.rates.kind)

@@ -22,7 +22,8 @@ constexpr int kFirstVersion = 11;
 constexpr Layout kLayouts[] = {{40, 16, 152, 56, 8, 32, 48, 69, 72, 184, 48, 72},     // 3.11
                                {40, 72, 136, 56, 0, 0, 8, 70, 68, 192, 40, 56},       // 3.12
                                {632, 7344, 152, 72, -1, 0, 8, 70, 68, 200, 40, 56},   // 3.13
-                               {808, 7344, 152, 72, -1, 0, 8, 74, 68, 208, 40, 56}};  // 3.14
+                               {808, 7344, 152, 72, -1, 0, 8, 74, 68, 208, 40, 56},   // 3.14
+                               {936, 7336, 176, 72, -1, 0, 8, 74, 68, 208, 40, 56}};  // 3.15
 
 // These offsets are the same in all of those versions.
 constexpr int kType = 8, kSize = 16, kStringState = 32, kBytesText = 32;
@@ -115,7 +116,7 @@ std::vector<PythonFrame> python_frames(const Interpreter& interpreter, const Thr
     const std::string frame = thread.read_bytes(address, layout.owner + 1);
     address = record_at<uint64_t>(frame, layout.previous);
     if (record_at<uint8_t>(frame, layout.owner) >= kOwnedByC) continue;
-    const uint64_t code = record_at<uint64_t>(frame, layout.code) & ~uint64_t{3};  // 3.14 has a tag in these bits
+    const uint64_t code = record_at<uint64_t>(frame, layout.code) & ~uint64_t{3};  // a tag, from 3.14 on
     const std::string header = thread.read_bytes(code, layout.first_line + sizeof(int32_t));
     if (record_at<uint64_t>(header, kType) != interpreter.code_type) break;
     const int64_t offset = record_at<uint64_t>(frame, kInstruction) - (code + layout.instructions);

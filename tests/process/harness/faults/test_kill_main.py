@@ -46,7 +46,7 @@ class Forking(gong.System):
 def is_alive(process):
     try:
         return Path(f"/proc/{process}/stat").read_text().split()[2] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

@@ -25,7 +25,7 @@ class Scripted:
     def __init__(self, level: str, errors: dict[str, Exception], sent: list[str]) -> None:
         self._level, self._errors, self._sent = level, errors, sent
 
-    def cursor(self) -> "Scripted":
+    def cursor(self) -> Scripted:
         return self
 
     def execute(self, statement: str) -> None:

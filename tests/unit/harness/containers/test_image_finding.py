@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from compression import zstd
 from pathlib import Path
 
 import pytest
@@ -34,11 +35,6 @@ from tests.support.harness.images import (
     tar,
     write_archive,
 )
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 pytestmark = pytest.mark.usefixtures("image_cache")
 LAYER = tar(entry("file", "text"))

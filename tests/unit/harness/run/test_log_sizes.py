@@ -9,16 +9,8 @@ from gong.harness.formatting.secret_values import Secrets
 from gong.harness.run.stored.masking import mask_files
 
 
-class EarlyMapping(mmap.mmap):
-    """Whether the real one crashes depends on Python's version, and on what follows it in memory."""
-
-    def find(self, *_):
-        raise AssertionError("before Python 3.11.5, this reads past the end of the mapping")
-
-
 @pytest.mark.parametrize("pages", [0, 1, 64])
-def test_a_log_that_fills_its_last_page_is_searched_within_its_bounds(tmp_path, monkeypatch, pages):
-    monkeypatch.setattr(mmap, "mmap", EarlyMapping)
+def test_a_log_that_fills_its_last_page_is_searched_within_its_bounds(tmp_path, pages):
     log = tmp_path / "n1.log"
     log.write_bytes(b"a+b(c)d!".rjust(mmap.PAGESIZE) * pages)
     mask_files(tmp_path, Secrets(["a+b(c)d!"]))

@@ -30,7 +30,7 @@ class Refusing(System):
     def command(self, node: Node) -> list[str]:
         raise NotImplementedError
 
-    def client(self, node: Node) -> "Client":
+    def client(self, node: Node) -> Client:
         del node
         return Client()
 

@@ -8,18 +8,13 @@ import lzma
 import os
 import socket
 import struct
-import sys
+from compression import zstd
 from pathlib import Path
 
 import pytest
 
 from gong.history import HistoryError, load
 from gong.history.files.opening import opened
-
-if sys.version_info >= (3, 14):
-    from compression import zstd
-else:
-    from backports import zstd
 
 TEXT = '{"history": 1}\n{"type": "invoke", "f": "write", "value": "Zoë 🚂"}\n'
 PLAIN = TEXT.encode()

@@ -9,7 +9,6 @@ import heapq
 import json
 import os
 import queue
-import sys
 import types
 import warnings
 from datetime import UTC, datetime, timedelta
@@ -758,7 +757,6 @@ def test_looking_at_an_object_does_not_excuse_its_violation():
     assert gong.check(recording, gong.model_of(Board)).counterexample
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="older versions evaluate annotations")
 def test_an_annotation_may_name_a_type_that_was_not_imported():
     class Echo:
         def echo(self, value: OnlyForTypeCheckers):  # noqa: F821

@@ -11,7 +11,7 @@ from itertools import count
 from random import Random
 from subprocess import Popen
 from types import SimpleNamespace
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 import cbor2
 import pydantic
@@ -26,11 +26,11 @@ from tests.compatibility.project import replicated_object as sample
 T = TypeVar("T")
 
 
-class Cell(Generic[T]):
+class Cell[T]:
     pass
 
 
-class Page(pydantic.BaseModel, Generic[T], extra="allow"):
+class Page[T](pydantic.BaseModel, extra="allow"):
     items: list[T] = []
     _seen: int = 0
 

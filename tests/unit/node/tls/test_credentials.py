@@ -1,7 +1,6 @@
 """Certificates on disk: who they are for, the usual mistakes with them, and their renewal."""
 
 import logging
-import ssl
 from collections.abc import Callable
 from pathlib import Path
 
@@ -28,19 +27,6 @@ def good(place: Path) -> Files:
 
 
 def test_a_good_certificate_is_taken(tmp_path: Path) -> None:
-    assert of_replica(good(tmp_path)).contexts().peers is not None
-
-
-def test_a_certificate_is_accepted_if_python_lacks_the_fastest_key_exchange_group(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """As that of Debian 12."""
-
-    def refuse(_context: ssl.SSLContext, _name: str) -> None:
-        raise ssl.SSLError("unknown group")
-
-    monkeypatch.setattr(ssl, "OPENSSL_VERSION_INFO", (3, 0, 0, 0, 0))
-    monkeypatch.setattr(ssl.SSLContext, "set_ecdh_curve", refuse)
     assert of_replica(good(tmp_path)).contexts().peers is not None
 
 

@@ -251,7 +251,7 @@ def test_classes_that_cannot_cross_the_wire_are_noticed_when_the_codec_is_made()
 
 @dataclass(frozen=True)
 class Nested:
-    inner: "Nested | None"
+    inner: Nested | None
 
 
 def test_a_class_that_contains_itself_is_refused_since_its_depth_has_no_bound() -> None:

@@ -31,7 +31,7 @@ class Prefix:
         "used",
     )
 
-    def __init__(self, parent: "Prefix | None", move: int, state: State) -> None:
+    def __init__(self, parent: Prefix | None, move: int, state: State) -> None:
         self.parent, self.move, self.state = parent, move, state
         self.depth: int = 0 if parent is None else parent.depth + 1
         self.used: int = 0 if parent is None else parent.used

@@ -12,7 +12,7 @@ from gong.checker.linearizability.user_models.finders.live.objects import live_o
 class Node(Struct, eq=False):
     """A valid order of some operations: that of the parent, one update, and the reads that fit after it."""
 
-    parent: "Node | None"
+    parent: Node | None
     move: int
     observed: list[int]
     event: int

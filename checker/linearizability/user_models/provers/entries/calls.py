@@ -26,7 +26,7 @@ class _Question(Struct):
     """The entry that a call reads next, and what follows from each content."""
 
     place: Place
-    answers: dict[Content, "_Question | Outcome"]
+    answers: dict[Content, _Question | Outcome]
 
 
 class Behaviour:

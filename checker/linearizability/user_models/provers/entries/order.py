@@ -24,7 +24,7 @@ class _Step(Struct):
     call: Call
     undo: dict[Place, Content]
     """The earlier contents of the entries that the call has changed."""
-    replaces: "_Step | None"
+    replaces: _Step | None
     """The earlier step in which the same call could have run without changing anything."""
     after: Snapshot | None = None
     """The plain object after the step, if a read of many entries has needed it."""

@@ -169,7 +169,7 @@ class Catching(Store):
     def get(self, name):
         try:
             return dict.__getitem__(self.values, name)
-        except (KeyError, TypeError):
+        except KeyError, TypeError:
             return None
 
 

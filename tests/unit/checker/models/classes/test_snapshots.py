@@ -139,8 +139,8 @@ def test_a_long_linked_list_is_copied():
 
 def test_sentinels_and_functions_stay_the_same_objects():
     nested = defaultdict(lambda: defaultdict(lambda: 5))
-    sentinel, again = restored(snapshot([MISSING, nested]))
-    assert sentinel is MISSING
+    missing, again = restored(snapshot([MISSING, nested]))
+    assert missing is MISSING
     assert again["a"]["b"] == 5
 
 

@@ -178,7 +178,7 @@ def test_ctrl_c_is_deferred_during_calls_to_the_pool() -> None:
 def is_running(pid: int) -> bool:
     try:
         state = Path(f"/proc/{pid}/stat").read_text()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False  # ended, and forgotten by whoever waited for it, before or while we looked
     return state.rpartition(")")[2].split()[0] != "Z"
 

@@ -20,7 +20,7 @@ from tests.support.node.threads import all_taken
 class Broken:
     """A disk to which nothing can be written."""
 
-    def open(self, _: Path) -> "Broken":
+    def open(self, _: Path) -> Broken:
         return self
 
     def truncate(self, _: int) -> None:
