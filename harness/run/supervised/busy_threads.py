@@ -24,8 +24,10 @@ _LOAD_MIN: Final = 0.25
 """A thread that uses less CPU time in each virtual second is only polling during a long wait."""
 _NOTICED_S: Final = 1.0
 _STOPS_MIN, _STOPS_PER_S = 300_000, 100_000
-"""A run crawls if one thread has stopped so often, in all and in each virtual second. The supervisor
+"""A run crawls if its busy threads have stopped so often, in all and in each virtual second. The supervisor
 steps through `while True: pass` in Python with a million stops in each, which take 25 CPU seconds."""
+_BUSY_STOPS: Final = 100_000
+"""Only a thread with more stops counts, because the starts of many programs add up too."""
 _CRAWL_EVERY: Final = 8
 """So many looks pass between two counts of those stops, which have to visit all threads."""
 _STOPS: Final = re.compile(r"^voluntary_ctxt_switches:\s+(\d+)", re.MULTILINE)
@@ -95,15 +97,22 @@ class BusyWatch:
 
 
 def _spinning(supervisor: int, elapsed_s: float) -> Busy | None:
-    """Return a node's thread that makes the run crawl. A long computation does not stop at all."""
+    """Return one of the nodes' threads that make the run crawl. A long computation does not stop."""
+    total = 0
     for number, thread in _threads_below(supervisor):
-        if thread.process in {_SUPERVISOR, _RUNNER}:
-            continue
-        with suppress(FileNotFoundError, ProcessLookupError):
-            stops = _STOPS.search(Path(f"/proc/{number}/status").read_text(errors="replace"))
-            if stops and int(stops[1]) > max(_STOPS_MIN, _STOPS_PER_S * elapsed_s):
+        if thread.process not in {_SUPERVISOR, _RUNNER} and (stops := _stops(number)) > _BUSY_STOPS:
+            total += stops
+            if total > max(_STOPS_MIN, _STOPS_PER_S * elapsed_s):
                 return Busy(thread.process, thread.cpu_s, is_hung=True, needs_real_time=True)
     return None
+
+
+def _stops(thread: int) -> int:
+    """Return how often a thread has stopped, or 0 if it has ended."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        if found := _STOPS.search(Path(f"/proc/{thread}/status").read_text(errors="replace")):
+            return int(found[1])
+    return 0
 
 
 def _busiest(before: dict[int, _Thread], now: dict[int, _Thread]) -> _Thread:
