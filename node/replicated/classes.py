@@ -28,6 +28,7 @@ from typing import Any, Final, NoReturn, get_args, get_origin
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
+from gong.introspection.lazy_imports import loaded
 from gong.introspection.ownership import is_standard_module
 from gong.node.errors import ClassMismatch
 from gong.node.replicated import generics
@@ -493,12 +494,19 @@ def _is_own(kind: type) -> bool:
     return not is_standard_module(kind.__module__)
 
 
+def _members_of(space: type | ModuleType) -> list[Any]:
+    """Perform all lazy imports, or the known classes would depend on what this process has used."""
+    if isinstance(space, ModuleType):
+        return [loaded(vars(space), name) for name in list(vars(space))]
+    return list(vars(space).values())
+
+
 def _classes_in(spaces: Iterable[type | ModuleType]) -> Iterator[type]:
     """Yield the application's classes in these namespaces, and the classes that are nested in them."""
     queue = deque(spaces)
     seen = set[int]()
     while queue:
-        for member in list(vars(queue.popleft()).values()):
+        for member in _members_of(queue.popleft()):
             # `isinstance` would make a lazy proxy, such as a framework's settings, load its target.
             if issubclass(type(member), type) and id(member) not in seen and _is_own(member):
                 seen.add(id(member))

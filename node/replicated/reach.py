@@ -25,7 +25,14 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
 from importlib.util import find_spec, resolve_name
-from types import CodeType, FunctionType, GetSetDescriptorType, MappingProxyType, ModuleType
+from types import (
+    CodeType,
+    FunctionType,
+    GetSetDescriptorType,
+    LazyImportType,
+    MappingProxyType,
+    ModuleType,
+)
 from typing import Any, Final
 
 from gong.introspection.ownership import is_installed, is_users_module, package_of
@@ -33,7 +40,7 @@ from gong.introspection.parts import DESCRIPTORS, Cached, wrapped_by
 from gong.outside_state import ATOMS, OutsideState, Variable, names_in, variable_in
 
 _WITHOUT_DATA: Final = (
-    LockType, RLock, type(vars(ABC)["_abc_impl"]),
+    LockType, RLock, type(vars(ABC)["_abc_impl"]), LazyImportType,
     logging.Logger, struct.Struct, socket.socket,
     io.FileIO, io.BufferedReader, io.BufferedWriter, io.BufferedRandom, io.TextIOWrapper,
 )  # fmt: skip
@@ -94,8 +101,8 @@ class Reach(OutsideState):
             module = left.pop()
             if type(module) is ModuleType and module not in seen and self._is_own(module.__name__):
                 seen.add(module)
-                left += map(vars(module).get, attributes)
                 yield from (variable_in(vars(module), name) for name in attributes)
+                left += map(vars(module).get, attributes)
                 if "getattr" in variables:
                     yield from _all_variables_in(vars(module))
 
@@ -129,7 +136,8 @@ def _pickled_parts(value: object) -> list[object] | None:
 
 
 def _all_variables_in(namespace: dict[str, Any]) -> list[Variable]:
-    return [variable_in(namespace, name) for name in namespace if not name.startswith("__")]
+    names = [name for name in namespace if not name.startswith("__")]
+    return [variable_in(namespace, name) for name in names]  # a lazy import may add a name
 
 
 def _imported_by(code: CodeType, namespace: dict[str, Any]) -> Iterator[ModuleType | None]:

@@ -19,6 +19,7 @@ from gc import get_referents
 from types import CellType, CodeType, FunctionType, MethodWrapperType, ModuleType, SimpleNamespace
 from typing import Any, Final
 
+from gong.introspection.lazy_imports import loaded
 from gong.introspection.ownership import is_project_module, is_standard_module, package_of
 from gong.introspection.parts import DESCRIPTORS, wrapped_by
 
@@ -234,6 +235,8 @@ class OutsideState:
         kind = type(value)
         if issubclass(kind, dict):
             return [*dict.keys(value), *dict.values(value)]
+        if issubclass(kind, frozendict):
+            return [*frozendict.keys(value), *frozendict.values(value)]
         if issubclass(kind, (list, tuple, set, frozenset, deque, bytearray)):
             return list(value)
         if kind in _PARTS:
@@ -259,7 +262,8 @@ def first_seen(kind: type) -> OutsideState:
 
 
 def variable_in(namespace: dict[str, Any], name: str) -> Variable:
-    """Describe a variable of a module, which need not exist yet."""
+    """Describe a variable of a module, which need not exist yet. This performs its lazy import."""
+    loaded(namespace, name)
     undo: _Undo = partial(namespace.pop, name, None)
     if name in namespace:
         undo = partial(namespace.__setitem__, name, namespace[name])
@@ -297,7 +301,7 @@ def _refills(value: Any) -> list[_Undo]:  # noqa: ANN401 - any value
         return [partial(base.clear, value), partial(base.extend, value, list(value))]
     if kind.__module__ == "random":
         return [partial(value.setstate, value.getstate())]
-    has_slots = hasattr(kind, "__slots__") and not issubclass(kind, tuple | frozenset)
+    has_slots = hasattr(kind, "__slots__") and not issubclass(kind, tuple | frozenset | frozendict)
     if has_slots and isinstance(state := object.__getstate__(value), tuple):
         return [partial(object.__setattr__, value, *slot) for slot in state[1].items()]
     return []

@@ -13,7 +13,9 @@ from gong.outside_state import OutsideState
 
 PRELUDE = """
 import dataclasses, itertools, logging, random, re
+lazy import json
 log = logging.getLogger("outside")
+FROZEN = frozendict(a=[])
 TABLE = {"a": [1]}
 seen, total, ids, rng = {"a": []}, 0, itertools.count(), random.Random(1)
 @dataclasses.dataclass(slots=True)
@@ -62,6 +64,7 @@ def class_with(monkeypatch):
         ("seen['a'].append(1)", "the variable shop.seen"),
         ("[seen.pop(k) for k in 'a']", "the variable shop.seen"),
         ("TABLE['a'][0] = True", "the variable shop.TABLE"),
+        ("FROZEN['a'].append(1)", "the variable shop.FROZEN"),
         ("helper()", "the variable shop.total"),
         ("next(ids)", "the variable shop.ids"),
         ("rng.random()", "the variable shop.rng"),
@@ -85,6 +88,7 @@ def test_a_change_is_named_after_the_first_call(class_with, body, name):
         "self.used = self.used | {1}",
         "log.debug('x'); re.compile('outside+')",
         "self.seen = self.total = 1",
+        "json.dumps(1)",
     ],
 )
 def test_constants_the_instance_and_libraries_are_no_change(class_with, body):

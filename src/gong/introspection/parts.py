@@ -72,7 +72,7 @@ def wrapped_by(value: object) -> Iterable[Any]:
             found = (value.__wrapped__,)
         case ContextVar():
             found = get_referents(value)  # includes the default, which has no attribute
-        case MappingProxyType():
+        case MappingProxyType() | frozendict():
             found = tuple(value.values())
         case tuple() | frozenset():
             found = value

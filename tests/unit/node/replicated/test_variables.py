@@ -3,12 +3,14 @@
 import json
 import re
 import sys
+from importlib import import_module
 from types import ModuleType
 
 import pytest
 
 import gong
 from tests.support.node.object_log import Log
+from tests.support.user_package import user_package as user_package  # noqa: PLC0414 - a fixture
 
 HELPER = """
 SEEN = {}
@@ -48,6 +50,9 @@ PLACES = {
         "note(key)",
     ),
     "import in a method": ("SEEN", "", "from helper import SEEN; SEEN[key] = 1"),
+    "import of a module in a method": ("SEEN", "", "import helper; helper.SEEN[key] = 1"),
+    "lazy module": ("SEEN", "lazy import helper", "helper.SEEN[key] = 1"),
+    "frozendict": ("SEEN", "SEEN = frozendict(keys=[])", "SEEN['keys'].append(key)"),
     "computed attribute": ("SEEN", "import helper", "getattr(helper, 'seen'.upper())[key] = 1"),
     "computed variable": ("SEEN", "SEEN = {}", "globals()['seen'.upper()][key] = 1"),
 }
@@ -167,6 +172,43 @@ async def test_constants_loggers_and_locks_need_no_declaration(notes):
     log.call(1, "put", "a")
     assert sys.modules["app"].double.cache_info().currsize == 1
     assert log[1].state.variables.problem() == ""
+    log.save(1)
+
+
+@pytest.mark.parametrize(
+    ("head", "statement"),
+    [
+        ("lazy import json", "json.dumps(key)"),
+        ("lazy import not_installed", "key or not_installed.run()"),
+        ("type Key = Undefined\nNONE = sentinel('NONE')\nTEXT = t'{1}'", "Key, NONE, TEXT"),
+    ],
+)
+async def test_a_lazy_import_or_a_newer_constant_is_no_change(notes, head, statement):
+    log = Log(notes(head, statement), size=1)
+    log.call(1, "put", "a")
+    assert log[1].state.variables.problem() == ""
+    log.save(1)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        ("lazy import parts.stock", "parts.stock.note(key)"),
+        ("lazy from parts.stock import note", "note(key)"),
+        ("lazy from parts.stock import SEEN", "SEEN.append(key)"),
+    ],
+)
+async def test_data_behind_a_lazy_import_is_watched(notes, user_package, source):
+    user_package(stock="SEEN = []\ndef note(key): SEEN.append(key)")
+    log = Log(notes(*source), size=1)
+    log.call(1, "put", "a")
+    assert declaration(log) == ["SEEN"]
+
+
+async def test_a_class_that_is_imported_lazily_can_be_decoded(notes, user_package):
+    user_package(stock="class Item: pass")
+    log = Log(notes("lazy from parts.stock import Item", "self.item = key"), size=1)
+    log.call(1, "put", import_module("parts.stock").Item())
     log.save(1)
 
 
