@@ -21,6 +21,7 @@ import sys
 import weakref
 from _thread import LockType, RLock
 from abc import ABC
+from annotationlib import ForwardRef
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from enum import Enum
@@ -46,7 +47,7 @@ _WITHOUT_DATA: Final = (
 )  # fmt: skip
 """These cannot be pickled, but keep nothing in memory that a restart would lose."""
 
-_PROGRAM: Final = (type, Enum, ModuleType, FunctionType, CodeType, GetSetDescriptorType)
+_PROGRAM: Final = (type, Enum, ModuleType, FunctionType, CodeType, GetSetDescriptorType, ForwardRef)
 """These are parts of a program, and not values."""
 
 

@@ -149,6 +149,8 @@ class OutsideState:
         elif isinstance(value, DESCRIPTORS):
             yield from wrapped_by(value)
         elif isinstance(value, FunctionType):
+            if value.__name__ == "__annotate__":  # it captures the whole namespace of its class
+                return
             yield getattr(value, "__wrapped__", None)
             module = value.__globals__.get("__name__")  # generated code may have none
             if module is not None and self._is_own(module):
@@ -233,10 +235,9 @@ class OutsideState:
     def _parts(self, value: Any) -> list[object] | None:  # noqa: ANN401 - any value
         """Return what a value contains, or None if only its identity is compared."""
         kind = type(value)
-        if issubclass(kind, dict):
-            return [*dict.keys(value), *dict.values(value)]
-        if issubclass(kind, frozendict):
-            return [*frozendict.keys(value), *frozendict.values(value)]
+        if issubclass(kind, (dict, frozendict)):
+            base: Any = dict if issubclass(kind, dict) else frozendict
+            return [*base.keys(value), *base.values(value)]
         if issubclass(kind, (list, tuple, set, frozenset, deque, bytearray)):
             return list(value)
         if kind in _PARTS:

@@ -212,6 +212,26 @@ async def test_a_class_that_is_imported_lazily_can_be_decoded(notes, user_packag
     log.save(1)
 
 
+ANNOTATED = """
+import dataclasses
+@dataclasses.dataclass
+class Item:
+    owner: Undefined = None
+class Counted:
+    calls: int = 0
+UNUSED = (n for n in range(9))
+def count():
+    Counted.calls += 1
+    return Counted.__annotations__, Item()
+"""
+
+
+async def test_annotations_need_no_declaration(notes):
+    log = Log(notes(ANNOTATED, "count()"), size=1)
+    log.call(1, "put", "a")
+    assert declaration(log) == ["calls"]
+
+
 async def test_the_methods_of_an_argument_are_watched(notes):
     head = "SEEN = []\nclass Command:\n    def run(self): SEEN.append(1)"
     log = Log(notes(head, "key.run()"), size=1)
