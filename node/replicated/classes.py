@@ -48,8 +48,9 @@ from gong.node.replicated.sentinels import SentinelName, Sentinels
 ROOT: Final = "."
 """The name of the replicated class itself. The names of standard classes begin with it too."""
 
-MAPPINGS: Final = (dict, OrderedDict, defaultdict)
+MAPPINGS: Final = (dict, OrderedDict, defaultdict, frozendict)
 COLLECTIONS: Final = (list, deque, set, tuple, frozenset)
+IMMUTABLE: Final = (tuple, frozenset, frozendict)
 
 Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]
 """A function that turns an immutable value into a simpler one, and its inverse."""
@@ -128,7 +129,7 @@ _NEWER_CONVERSIONS: Final[dict[type, Conversion]] = {
     re.Pattern: (attrgetter("pattern", "flags"), lambda parts: re.compile(*parts)),
 }
 
-NEWER_TYPES: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES, SentinelName)
+NEWER_TYPES: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES, SentinelName, frozendict)
 """The types that `Style.OLD` lacks."""
 
 _WAITING: Final = ("threading", "queue", "_queue", "asyncio.locks", "asyncio.queues")
@@ -139,7 +140,7 @@ _NO_WAITING: Final = (
 
 _BASES: Final[tuple[type, ...]] = (
     OrderedDict, defaultdict, dict, list, deque, set, bytearray, tuple, frozenset, Random,
-    SimpleNamespace,
+    SimpleNamespace, frozendict,
 )  # fmt: skip
 """The types with contents other than attributes, from which an application's class may derive."""
 
@@ -303,7 +304,7 @@ class Classes:
 
     def note_caches(self, kind: type) -> None:
         """Add to `caches`, if the object can hold instances of this class that change."""
-        if self._find_name(kind) is None or issubclass(kind, tuple | frozenset | Enum):
+        if self._find_name(kind) is None or issubclass(kind, (*IMMUTABLE, Enum)):
             return
         if (found := outside_caches(kind)) and not model_of(kind).is_frozen:
             self.caches.update(found)
@@ -408,7 +409,7 @@ def _composite(kind: Any, name: str, style: Style, model: Model, slots: list[str
     except TypeError:  # a base class that is written in C has contents that cannot be seen
         return None
     options = getattr(kind, "__dataclass_params__", None)
-    is_value = base in (tuple, frozenset) or bool(options and options.frozen and options.eq)
+    is_value = base in IMMUTABLE or bool(options and options.frozen and options.eq)
     # The generated hash of a frozen dataclass only combines those of its fields, like a tuple's.
     code = getattr(kind.__hash__, "__code__", None)
     is_generated = is_value and code is not None and code.co_qualname.startswith("__create_fn__")

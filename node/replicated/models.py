@@ -18,7 +18,7 @@ ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 CONTAINERS: Final = frozenset({list, dict, set, deque, OrderedDict, Counter})
 """An empty one of these can be the default of a field. Each instance then has its own."""
 
-EXACT_IN_TEXT: Final = frozenset({tuple, frozenset, Decimal, Fraction, date, timedelta})
+EXACT_IN_TEXT: Final = frozenset({tuple, frozenset, frozendict, Decimal, Fraction, date, timedelta})
 """Equal values of these types may differ, as `(1,)` and `(True,)` do, but then their `repr` does too."""
 
 FIELDS_SET: Final = "__pydantic_fields_set__"
@@ -134,14 +134,14 @@ def _default(field: _Field) -> object:
     if field.converter is not MISSING:
         return MISSING
     kind = get_origin(field.factory) or field.factory  # `list[str]` is a factory too
-    if type(kind) is type and kind in {*CONTAINERS, tuple, frozenset}:
+    if type(kind) is type and kind in {*CONTAINERS, tuple, frozenset, frozendict}:
         return kind()
     return field.default
 
 
 def _is_constant(value: Any) -> bool:  # noqa: ANN401 - any value
     kind = type(value)
-    if kind in CONTAINERS or kind is frozenset:
+    if kind in CONTAINERS or kind in (frozenset, frozendict):
         return not value
     if kind is tuple:
         return ATOMS.issuperset(map(type, value))

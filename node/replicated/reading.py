@@ -27,7 +27,15 @@ from typing import Any, Final, NamedTuple
 import cbor2
 
 from gong.node.errors import ClassMismatch
-from gong.node.replicated.classes import COLLECTIONS, MAPPINGS, Classes, Conversion, Shape, Style
+from gong.node.replicated.classes import (
+    COLLECTIONS,
+    IMMUTABLE,
+    MAPPINGS,
+    Classes,
+    Conversion,
+    Shape,
+    Style,
+)
 from gong.node.replicated.models import CONTAINERS
 from gong.node.replicated.old_style import in_old_style
 
@@ -41,8 +49,6 @@ NOTHING, ATTRIBUTES, STATES, FIELDS = 0, 1, 2, 3
 _NOTES: Final = b"\x5a"
 """In CBOR, this starts a byte string whose length follows in four bytes."""
 _NOTES_START: Final = 5
-
-_IMMUTABLE: Final = (tuple, frozenset)
 
 
 class Use(NamedTuple):
@@ -198,13 +204,13 @@ class _ColumnReader:
     def _create(self, shape: Shape, number: int) -> list[Any]:
         """Create instances without calling their class. Immutable ones get their contents now."""
         kinds = repeat(shape.kind, number)
-        if shape.base in _IMMUTABLE:
+        if shape.base in IMMUTABLE:
             contents = self._contents(shape.base)
             return list(map(shape.base.__new__, kinds, contents))
         return list(map(shape.base.__new__, kinds))
 
     def _fill(self, shape: Shape, values: list[Any]) -> None:
-        if shape.base not in _IMMUTABLE:
+        if shape.base not in IMMUTABLE:
             settings = self._settings(shape.base)
             contents = self._contents(shape.base)
             _put_contents(shape.base, values, settings, contents)
@@ -348,18 +354,16 @@ class DepthFirstReader(_ColumnReader):
     def _build(self, plan: _Plan) -> Iterator[Any]:
         """Build one instance, and yield each part that must be built before this can go on."""
         kind, base = plan.shape.kind, plan.shape.base
-        if base in _IMMUTABLE:
-            yield from plan.contents
+        contents = chain.from_iterable(plan.contents) if base in MAPPINGS else plan.contents
+        if base in IMMUTABLE:
+            yield from contents
             plan.value = base.__new__(kind, self._items(plan))
         else:
             plan.value = base.__new__(kind)
         if type(plan.state) is dict:
             yield from _build_attributes(plan)
-        if base not in _IMMUTABLE:
-            if base in MAPPINGS:
-                yield from chain.from_iterable(plan.contents)
-            else:
-                yield from plan.contents
+        if base not in IMMUTABLE:
+            yield from contents
             items = self._items(plan)
             _put_contents(base, [plan.value], [plan.setting], [items])
         yield plan.state

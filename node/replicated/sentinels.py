@@ -40,7 +40,7 @@ class Sentinels:
 
     def copied(self, value: object) -> object:
         """Return what the members compare, since one may have a copy from a snapshot of 0.7.0."""
-        if id(value) in self._names and type(value) is not object:
+        if id(value) in self._names and type(value) not in (object, sentinel):
             return copy(value)
         return self.marked(value)
 
@@ -48,8 +48,10 @@ class Sentinels:
 def _is_only_a_label(value: object) -> bool:
     """Whether a value is compared by identity, and visibly has no state but strings."""
     kind = type(value)
+    if kind in (object, sentinel):
+        return True
     if kind.__eq__ is not object.__eq__ or kind.__base__ is not object or callable(value):
-        return kind is object
+        return False
     try:
         object.__new__(kind)
     except TypeError:  # it is written in C

@@ -375,7 +375,8 @@ class _Writer:
         """Refuse a column of immutable values whose copies would take too long to write."""
         if self._immutables_open == _DEEP:
             self._deep_values += sum(map(self._size, values, repeat(depth)))
-        items = sum(map(shape.base.__len__, values)) if shape.base in COLLECTIONS else 0
+        has_items = shape.base in (*COLLECTIONS, frozendict)
+        items = sum(map(shape.base.__len__, values)) if has_items else 0
         if self._deep_values > _DEEP_VALUES_MAX or items > _ITEMS_MAX:
             what = "too large with a copy of each tuple or frozen instance for each reference"
             raise UnsupportedError(values[0], what)
@@ -394,6 +395,8 @@ class _Writer:
         parts = [part for name, part in attributes if not shape.are_default(name, [part])]
         if shape.base in COLLECTIONS:
             parts += shape.base.__iter__(value)
+        elif shape.base is frozendict:
+            parts += _flat(frozendict.items(value))
         size = 1 + sum(map(self._size, parts, repeat(depth + 1)))
         self._sizes[id(value)] = size, value
         return size
@@ -580,7 +583,7 @@ def _steps(classes: Classes, value: Any) -> Iterator[tuple[str, object]]:  # noq
     if shape.base is defaultdict:
         yield ".default_factory", value.default_factory
     if shape.base in MAPPINGS:
-        for key, item in dict.items(value):
+        for key, item in shape.base.items(value):
             yield ".keys()[…]", key
             is_short = type(key) in ATOMS and not (type(key) is int and key.bit_length() > 128)
             yield f"[{key!r:.40}]" if is_short else "[…]", item
