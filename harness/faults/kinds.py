@@ -1,7 +1,9 @@
 """The registry of the built-in faults."""
 
-from inspect import signature
-from typing import Final
+from contextlib import suppress
+from inspect import unwrap
+from types import SimpleNamespace
+from typing import Any, Final, get_type_hints
 
 from msgspec import ValidationError, convert
 
@@ -25,6 +27,7 @@ from gong.harness.faults.strategies import (
     new_leaders,
     sequences,
 )
+from gong.methods import signature_of
 
 _FAULTS: Final[tuple[type[Fault], ...]] = (
     process.KillLeader,
@@ -121,10 +124,19 @@ def action_of(strategy: Fault, step: Step) -> Action:
             raise InputError(f"the action {step.kind} has no options")
         return action
     try:
-        (parameters := signature(action, eval_str=True)).bind(None, None, **step.options or {})
+        (parameters := signature_of(action)).bind(None, None, **step.options or {})
         for name, value in (step.options or {}).items():
             if (each := parameters.parameters.get(name)) and each.annotation is not each.empty:
-                convert(value, each.annotation)
+                _check_option(value, each.annotation, action)
     except (TypeError, ValidationError) as why:
         raise InputError(f"the options of the action {step.kind} are invalid: {why}") from why
     return action
+
+
+def _check_option(value: object, annotation: object, action: Any) -> None:  # noqa: ANN401 - any function
+    """Raise ValidationError if the value has another type than its annotation says."""
+    option = SimpleNamespace(__annotations__={"value": annotation})
+    names = getattr(unwrap(action), "__globals__", {})
+    # An annotation may name something that only a type checker knows, or that msgspec does not.
+    with suppress(NameError, TypeError):
+        convert(value, get_type_hints(option, names, include_extras=True)["value"])

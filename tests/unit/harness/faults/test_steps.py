@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 import gong
 from gong.harness.faults import KINDS, Choice, Moment, Need, Step, Strategy
+from gong.harness.faults.kinds import action_of
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import with_needs_of
 from gong.harness.planning.episodes.plans import Settings
@@ -112,6 +113,35 @@ async def test_both_shrinkers_can_remove_one_election(autojump_clock, tmp_path):
 def test_an_invalid_step_is_refused_before_the_run(step, problem):
     with pytest.raises(gong.InputError, match=f"fault 1 of the plan.*{problem}"):
         with_needs_of([fault("partition-new-leaders", 0, 0, steps=(step,))], KINDS, 3)
+
+
+type Count = int
+
+UNSET = sentinel("UNSET")
+
+
+async def shake(
+    cluster: Undefined,  # noqa: F821 - only a type checker would know it
+    step,
+    *,
+    times: Count = 1,
+    pause_s: "float" = 1,  # noqa: UP037 - as under `from __future__ import annotations`
+    nodes: list[Undefined] = (),  # noqa: F821
+    limit: int | UNSET = UNSET,
+):
+    pass
+
+
+class Shaking(Mine):
+    actions = frozendict(shake=shake)
+
+
+def test_an_option_is_checked_only_if_its_annotation_can_be_evaluated():
+    options = {"times": 2, "pause_s": 0.5, "nodes": [1], "limit": 3}
+    assert action_of(Shaking(), Step(kind="shake", options=options)) is shake
+    for name in ("times", "pause_s"):
+        with pytest.raises(gong.InputError, match="Expected"):
+            action_of(Shaking(), Step(kind="shake", options={name: "2"}))
 
 
 def test_a_run_provides_what_an_edited_step_needs():
