@@ -106,7 +106,8 @@ def substitutes(
         }
         yield
     finally:
-        _give_back(replaced, known)
+        # A module that was known before the run may have performed a lazy import during it.
+        _give_back(replaced, known - memory.modules)
         for place, name, original in reversed(replaced):
             setattr(place, name, original)
         random.setstate(state)

@@ -17,7 +17,7 @@ from collections import OrderedDict, deque
 from collections.abc import Iterable, Iterator, Sized
 from itertools import chain
 from operator import is_
-from types import FunctionType, MemberDescriptorType
+from types import FunctionType, LazyImportType, MemberDescriptorType
 from typing import Any, Final, Protocol
 
 Image = dict[Any, Any] | list[Any] | set[Any]
@@ -61,7 +61,8 @@ class Holder(ABC):
         if not self.is_namespace or not isinstance(old, dict) or not isinstance(new, dict):
             return [self.name]
         keys = [key for key in (old | new) if old.get(key, _MISSING) is not new.get(key, _MISSING)]
-        return [f"{self.name}.{key}" for key in keys]
+        # The first use of a lazy import replaces its placeholder, which changes no state.
+        return [f"{self.name}.{key}" for key in keys if type(old.get(key)) is not LazyImportType]
 
 
 class Dictionary(Holder):

@@ -41,6 +41,8 @@ class Memory:
         """A message, set after the run: `main` reads state that it changed in earlier runs."""
         self.stand_ins: dict[int, Any] = {}
         """Replacements, by `id`, for functions that a program may have imported by name."""
+        self.modules: Final[set[str]] = set()
+        """The names of the program's modules that have been found."""
         self._draws = draws
         self._randoms: list[tuple[Random, Any]] = []
         """The generators that existed before the run, with their original states."""
@@ -62,8 +64,7 @@ class Memory:
         self._views: dict[Life | str, dict[int, Image]] = {_OUTSIDE: {}, _NEW: {}}
         """The contents of those holders in each view."""
         self._current: Life | str = _OUTSIDE
-        self._is_importing = False
-        self._has_containers_apart = False
+        self._is_importing = self._has_containers_apart = False
         self._emptied: Final[Counter[int]] = Counter()
         """How often each container, by `id`, was refilled with a different number of items."""
         self._loops: dict[Life | str, Loops] = {}
@@ -257,6 +258,7 @@ class Memory:
         if renewal.has_any(image, self.stand_ins):
             self._renewed[number] = None
         if isinstance(image, dict) and holder.name in sys.modules:
+            self.modules.add(holder.name)
             is_dated = any(id(value) in dates.STAND_INS for value in image.values())
             if is_dated and dates.are_asked_for(holder.name):
                 self._renewed[number] = self._dated[number] = None
