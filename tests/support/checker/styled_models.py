@@ -477,3 +477,17 @@ def moving(state, action):
     if action.f == "put":
         return tuple((entries | dict([action.value])).items())
     return returns(action, entries, state)
+
+
+@styled((), refused="unpacking in a comprehension", add=unique, read=None)
+def flattened_pairs(state, action):
+    if action.f == "add":
+        return (*state, (action.value, 0))
+    return returns(action, [*pair for pair in state], state)
+
+
+@styled((), refused="unpacking in a comprehension", put=key_and(few), read=None)
+def merged_pairs(state, action):
+    if action.f == "put":
+        return (*state, tuple(action.value))
+    return returns(action, {**{name: item} for name, item in state}, state)

@@ -57,6 +57,9 @@ class Seeing(Blind):
         first = self._first
         return sorted(key for key in self.d if key != first)
 
+    def merged(self):
+        return {**{item: key} for key, item in self.d.items()}
+
     def shadowed(self, sorted=list):  # noqa: A002 - that is the case
         return sorted(self.d)
 
@@ -71,6 +74,19 @@ CASES.append(("keys", [(frozenset("a"), 1), (frozenset("b"), 1)]))
 def test_the_proof_agrees_with_trying_every_order(f, pairs):
     first, *others = (getattr(Seeing(order), f)() for order in permutations(pairs))
     assert hides_order(Seeing(pairs), f, "d") == all(other == first for other in others)
+
+
+class Unpacking(Blind):
+    def merged(self):
+        return {**key for key in self.d}
+
+    def flattened(self):
+        return sorted([*key for key in self.d])
+
+
+@pytest.mark.parametrize("f", ["merged", "flattened"])
+def test_an_unpacked_key_is_not_taken_for_the_key(f):
+    assert not hides_order(Unpacking(PAIRS), f, "d")
 
 
 class Names:
