@@ -92,8 +92,9 @@ def snapshot_of(value: Any, *, tell_apart: bool = True, depth: int = 0) -> Any: 
     def part(item: Any) -> Any:  # noqa: ANN401
         return snapshot_of(item, tell_apart=tell_apart, depth=depth + 1)
 
-    if isinstance(value, dict):
-        return {part(name): part(item) for name, item in value.items()}
+    if isinstance(value, dict | frozendict):
+        copy = {part(name): part(item) for name, item in value.items()}
+        return copy if isinstance(value, dict) else frozendict(copy)  # it may be a key
     for kind, made in _COLLECTIONS:
         if isinstance(value, kind):
             return made(part(item) for item in value)
@@ -143,7 +144,7 @@ def canonical_text(value: Any) -> str:  # noqa: ANN401 - any value
             return f"[{', '.join(map(canonical_text, value))}]"
         case set() | frozenset():
             return f"{{{', '.join(sorted(map(canonical_text, value)))}}}"
-        case dict():
+        case dict() | frozendict():
             pairs = (
                 f"{canonical_text(name)}: {canonical_text(item)}" for name, item in value.items()
             )

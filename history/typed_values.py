@@ -4,8 +4,9 @@ Null, booleans, strings, small integers and lists stand for themselves. Any othe
 one member, whose name gives the type: `{"tuple": [2, "b"]}`. A value of a type that is not listed here is
 `Opaque`, which only memory can hold.
 
-Files are untrusted. Decoding imports nothing, and creates only the types below, and the dataclasses,
-structs, named tuples, enumerations and exceptions of modules that are already imported.
+Files are untrusted. Decoding creates only the types below, and the dataclasses, structs, named tuples,
+enumerations and exceptions of modules that are already imported. It imports only what the model's own
+module imports lazily.
 """
 
 import copy
@@ -24,6 +25,7 @@ from msgspec import Struct, structs
 
 from gong.history.python_calls import PythonCall
 from gong.history.rich_values import Instance, fields_in
+from gong.introspection.lazy_imports import loaded
 
 Encoded = Any
 
@@ -50,6 +52,7 @@ _PARTS: Final[dict[type, tuple[Callable[[Any], Any], Callable[[list[Any]], objec
     set: (list, set),
     frozenset: (list, frozenset),
     dict: (lambda value: map(list, value.items()), dict),
+    frozendict: (lambda value: map(list, value.items()), frozendict),
     OrderedDict: (lambda value: map(list, value.items()), OrderedDict),
     Counter: (lambda value: map(list, value.items()), lambda pairs: Counter(dict(pairs))),
     deque: (lambda value: [list(value), value.maxlen], lambda parts: deque(*parts)),
@@ -244,6 +247,7 @@ class Decoder:
 
     def _classes(self, name: str) -> list[type]:
         module, _, path = name.rstrip("'").partition(":")
+        loaded(getattr(sys.modules.get(self._home), "__dict__", {}), path.partition(".")[0])
         candidates: list[object] = [_CLASSES.get(name)]
         for start in (module, self._home):
             found: object = sys.modules.get(start)

@@ -55,7 +55,7 @@ def check_value(value: Any, depth: int = 0) -> None:  # noqa: ANN401 - any value
         case list() | tuple():
             for item in value:
                 check_value(item, depth + 1)
-        case dict():
+        case dict() | frozendict():
             for name, item in value.items():
                 if not isinstance(name, str):
                     raise TypeError(f"{shown(value)} has a key that is not a string: {shown(name)}")

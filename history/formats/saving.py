@@ -134,7 +134,7 @@ def _json_or_repr(value: Any) -> Any:  # noqa: ANN401 - any value
             return value
         case list() | tuple():
             return [_json_or_repr(item) for item in value]
-        case dict():
+        case dict() | frozendict():
             return {
                 name if isinstance(name, str) else repr(name): _json_or_repr(item)
                 for name, item in value.items()

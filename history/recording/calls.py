@@ -166,7 +166,7 @@ class PlainData:
             case set() | frozenset():
                 self.has_set = True
                 return sorted(map(self.of, value), key=repr)
-            case dict():
+            case dict() | frozendict():
                 return {name: self.of(item) for name, item in value.items()}
             case bytearray():
                 return bytes(value)

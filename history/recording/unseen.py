@@ -199,6 +199,8 @@ def _flattened(value: object) -> Sequence[object]:
             items = parts_of(one) if length <= _ITEMS_MAX else []
         elif type(one) is tuple:
             items = list(one[:_ITEMS_MAX])
+        elif type(one) is frozendict:
+            items = list(islice(one.values(), _ITEMS_MAX))
         elif type(one) is bytearray and len(one) > _ITEMS_MAX:
             items = [len(one)]
         elif _has_data(one):
@@ -226,9 +228,9 @@ def _mutable_parts(values: Iterable[object]) -> list[object]:
         if not todo:
             break
         value = todo.pop(0)
-        if not issubclass(type(value), (*_MUTABLE, tuple)) and not _has_data(value):
+        if not issubclass(type(value), (*_MUTABLE, tuple, frozendict)) and not _has_data(value):
             continue
-        if not issubclass(type(value), tuple):
+        if not issubclass(type(value), tuple | frozendict):
             found.append(value)
         todo += [one for one in parts_of(value)[:_PARTS_MAX] if type(one) not in _ATOMS]
     return found
@@ -274,6 +276,8 @@ def _outline(value: Any, depth: int, seen: set[int]) -> str:  # noqa: ANN401 - a
         return repr(value)
     if depth > _DEPTH_MAX or id(value) in seen:
         return "?"
+    if issubclass(kind, frozendict):
+        return _items(dict(frozendict.items(value)), depth, seen)
     if not issubclass(kind, tuple | frozenset):
         seen.add(id(value))
     if issubclass(kind, (*_MUTABLE, tuple, frozenset)):
