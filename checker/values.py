@@ -6,8 +6,9 @@ values are (`1` equals `1.0`, and `0` equals `-0.0`). Numbers, strings and null 
 tokens, which is both fast and readable.
 
 A history that was recorded in Python or read from EDN may contain other values. NaN equals itself
-here, because reading NaN after writing it is correct. Tuples count as lists, and sets equal only
-sets. Other values use Python's equality, and are rejected if they are not hashable.
+here, because reading NaN after writing it is correct. Tuples count as lists, a frozendict counts as
+an object, and sets equal only sets. Other values use Python's equality, and are rejected if they are
+not hashable.
 """
 
 import math
@@ -77,7 +78,7 @@ def token(value: Value) -> Hashable:
     if isinstance(value, _SEQUENCES):
         is_plain = _PLAIN.issuperset(map(type, value))
         return Token("list", tuple(value if is_plain else map(token, value)))
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         pairs = zip(map(token, value), map(token, value.values()), strict=True)
         return Token("object", frozenset(pairs))
     if isinstance(value, set | frozenset):
@@ -129,7 +130,7 @@ def scalars(value: Value) -> list[Hashable]:
     """Return the strings and numbers in a value, from left to right. The names in an object do not count."""
     if type(value) in _SCALARS:
         return [value]
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         value = list(value.values())
     elif isinstance(value, set | frozenset):
         value = sorted(value, key=repr)

@@ -90,7 +90,7 @@ class Bank(GuaranteeModel):
 
 def _by_account(value: Value) -> Mapping[Hashable, Value] | None:
     """Return the balances, or None for another kind of value. Older Jepsen tests record a list."""
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return value
     return dict(enumerate(value or ())) if isinstance(value, list | tuple | None) else None
 

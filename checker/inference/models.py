@@ -172,9 +172,9 @@ def _is_register(sample: _Sample) -> bool:
         return all(isinstance(v, str) for v in (*sample.asked("append"), *sample.told(*_READS)))
     written = sample.asked(*_UPDATES)
     written += (pair[-1] for pair in sample.asked("cas") if isinstance(pair, list) and pair)
-    if not written or any(isinstance(value, list | dict) for value in written):
+    if not written or any(isinstance(value, list | dict | frozendict) for value in written):
         return True
-    return not any(isinstance(result, list | dict) for result in sample.told(*_READS))
+    return not any(isinstance(result, list | dict | frozendict) for result in sample.told(*_READS))
 
 
 def _is_set(sample: _Sample) -> bool:

@@ -441,6 +441,8 @@ def _request(action: Action) -> str:
 
 
 def _holds_unknown(state: State) -> bool:
+    if isinstance(state, frozendict):
+        state = tuple(state.items())
     if isinstance(state, tuple | frozenset):
         return any(map(_holds_unknown, state))
     if state is UNKNOWN or type(state) in (int, str, float, bool, type(None)):

@@ -88,7 +88,7 @@ def _is_stale_read(read: Operation, clients: Sequence[Operation], model: Model) 
 
 
 def _scalars(value: Value) -> Iterator[Value]:
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         value = list(value.items())
     if isinstance(value, list | tuple | set | frozenset):
         for item in value:

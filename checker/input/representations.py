@@ -61,7 +61,7 @@ SCALAR_FORMS: Final[tuple[tuple[type, Callable[[Value], Value], int], ...]] = (
 
 def converted(value: Value, convert: Callable[[Value], Value]) -> Value:
     """Convert each scalar in a value. Of the keys, only bytes change, because JSON has no other choice."""
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return {
             convert(name) if type(name) is bytes else name: converted(item, convert)
             for name, item in value.items()
@@ -73,8 +73,8 @@ def converted(value: Value, convert: Callable[[Value], Value]) -> Value:
 
 def _parts(value: Value) -> Iterator[Value]:
     yield value
-    if isinstance(value, (dict, *_COLLECTIONS)):
-        for item in value.values() if isinstance(value, dict) else value:
+    if isinstance(value, (dict, frozendict, *_COLLECTIONS)):
+        for item in value.values() if isinstance(value, dict | frozendict) else value:
             yield from _parts(item)
 
 
@@ -103,7 +103,7 @@ def differs_only_in_order(one: Value, other: Value) -> bool:
 
 
 def _without_order(value: Value) -> Hashable:
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return frozenset((token(name), _without_order(item)) for name, item in value.items())
     if isinstance(value, _COLLECTIONS):
         return "collection", frozenset(Counter(map(_without_order, value)).items())

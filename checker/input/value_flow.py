@@ -51,7 +51,7 @@ def may_update(operation: Operation) -> bool:
 
 def has_rows_in_map(operation: Operation) -> bool:
     """Whether a predicate read returned a JSON object, which cannot show the type of its keys."""
-    return any(isinstance(rows, dict) for _, rows in _steps(operation.output, "rp"))
+    return any(isinstance(rows, dict | frozendict) for _, rows in _steps(operation.output, "rp"))
 
 
 def _items(value: Value) -> Collection[Value]:
@@ -98,7 +98,7 @@ def _result(row: InputRow) -> Iterator[_Pair]:
 
 def _micro_writes(row: InputRow) -> Iterator[_Pair]:
     written = row.value or row.output
-    if isinstance(written, dict):  # an init, whose names may stand for integers
+    if isinstance(written, dict | frozendict):  # an init, whose names may stand for integers
         return chain(written.items(), RowReader(()).rows(written) or ())
     return _steps(written, "w", "write", "append", "insert")
 
@@ -141,7 +141,7 @@ def _plain_rows(row: InputRow) -> Iterable[_Pair]:
 
 
 def _argument_or_pairs(row: InputRow) -> Iterable[_Pair]:
-    if row.f == "txn" and isinstance(row.value, dict):
+    if row.f == "txn" and isinstance(row.value, dict | frozendict):
         return _steps(row.value.get("then"), "put")
     if row.f != "write-many":
         return _argument(row)

@@ -95,7 +95,7 @@ def _describe(request: Operation) -> str:
         return f"a revocation of the lease of {show(request.value)}"
     if request.f in ("put", "set"):
         return f"a put of {show(request.value)} on key {show(request.key)}"
-    query = request.value if isinstance(request.value, dict) else {}
+    query = request.value if isinstance(request.value, dict | frozendict) else {}
     keys = describe_keys(query.get("start"), query.get("end"))
     noun = "delete" if request.f in DELETES else "watch" if request.f == "watch" else "read"
     words = f"a {noun} of {keys if request.key is None else f'key {show(request.key)}'}"

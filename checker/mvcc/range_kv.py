@@ -64,7 +64,7 @@ class RangeStore(BaseModel):
         """Return the merged range that the operation is in, or else its key."""
         if self._spans is None:
             return None
-        query = operation.value if isinstance(operation.value, dict) else {}
+        query = operation.value if isinstance(operation.value, dict | frozendict) else {}
         first = _bound(query.get("start") if operation.f in _MEMBERS else operation.key, _LOWEST)
         place = bisect_right(self._spans, first, key=_KEY)
         return self._spans[place - 1] if place and first < self._spans[place - 1][1] else first
@@ -111,7 +111,9 @@ class RangeStore(BaseModel):
             return _ONE_KEY.problem(action)
         if action.key is not None:
             return f"{f} takes a start and an end in its argument, not the key {show(action.key)}"
-        limit = query.get("limit") if f == "range" and isinstance(query, dict) else None
+        limit = (
+            query.get("limit") if f == "range" and isinstance(query, dict | frozendict) else None
+        )
         if limit is not None and (type(limit) is not int or limit < 1):
             return (
                 f"range takes a limit that is an integer from 1 up, not {show(limit)}; leave it "
@@ -211,7 +213,7 @@ def _is_key(value: Value) -> bool:
 
 
 def _is_query(query: Value, members: tuple[str, ...]) -> bool:
-    if not isinstance(query, dict) or not query.keys() <= set(members):
+    if not isinstance(query, dict | frozendict) or not query.keys() <= set(members):
         return False
     return all(bound is None or _is_key(bound) for bound in query.values())
 

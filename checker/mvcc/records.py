@@ -219,7 +219,7 @@ class Records:
                 _read_as(self._forms.query, row.value) if has_argument else _Query()
             )
         except ValidationError as why:
-            for name in options if isinstance(row.value, dict) else ():
+            for name in options if isinstance(row.value, dict | frozendict) else ():
                 number = None if name == "initial" else row.value.get(name)
                 if number is not None and (type(number) is not int or number < 0):
                     raise refusal(

@@ -48,7 +48,7 @@ def _leaves(value: Value) -> Iterator[Value]:
     """Yield the scalars nested in `value`, except None and booleans."""
     if isinstance(value, list | tuple):
         yield from _all_leaves(value)
-    elif isinstance(value, dict):
+    elif isinstance(value, dict | frozendict):
         yield from _all_leaves(value.values())
     elif value is not None and not isinstance(value, bool):
         yield value

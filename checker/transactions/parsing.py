@@ -230,7 +230,9 @@ def _initial_writes(operation: Operation, reader: RowReader) -> Sequence[MicroOp
             f"{place(operation)}: init {show(initial_rows(operation))} contains null; leave out "
             "the keys that start empty"
         )
-    completed = reader.rows(operation.output) if isinstance(operation.output, dict) else []
+    completed = (
+        reader.rows(operation.output) if isinstance(operation.output, dict | frozendict) else []
+    )
     if completed is None or not set(completed) <= set(rows):
         raise OperationError(
             f"{place(operation)}: init was invoked as {show(operation.value)} but completed with "

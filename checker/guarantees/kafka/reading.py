@@ -228,7 +228,7 @@ class _Reader:
                     self._log(name).lacks_final_results = True
                 previous.clear()
                 continue
-            if not isinstance(result, dict):
+            if not isinstance(result, dict | frozendict):
                 raise refusal(operation, "return an object with an entry for each key", result)
             for key, pairs in result.items():
                 log = self._log(key)
@@ -297,7 +297,7 @@ def _per_key(operation: Row, value: Value) -> dict[Hashable, Value]:
     """Return an argument or a result by key. An operation that has a key concerns only that key."""
     if operation.key is not None:
         return {member_name(operation.key): value}
-    if not isinstance(value, dict | None):
+    if not isinstance(value, dict | frozendict | None):
         raise refusal(operation, "have a key, or use an object with an entry for each key", value)
     return {member_name(key): item for key, item in (value or {}).items()}
 

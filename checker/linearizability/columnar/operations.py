@@ -63,7 +63,7 @@ def is_known(model: Model) -> bool:
 
 def initial_word(columns: Columns, value: Value) -> int | None:
     """Return the word of an initial value, or None for a list or object, whose words are not comparable."""
-    if isinstance(value, list | dict):
+    if isinstance(value, list | dict | frozendict):
         return None
     if isinstance(value, float) and value.is_integer():
         value = int(value)

@@ -81,8 +81,8 @@ def _by_likelihood(stuck: Stuck, part: Sequence[Operation]) -> list[int]:
 
 
 def _atoms(value: object) -> Iterator[str]:
-    if isinstance(value, list | tuple | dict):
-        for item in value.items() if isinstance(value, dict) else value:
+    if isinstance(value, list | tuple | dict | frozendict):
+        for item in value.items() if isinstance(value, dict | frozendict) else value:
             yield from _atoms(item)
     elif value is not None:
         yield repr(value)

@@ -141,8 +141,8 @@ class Parameters:
         value = _copied(value)
         if self._is_single:
             given = [value]
-        elif isinstance(value, dict) and self._are_names(value):
-            return [], value
+        elif isinstance(value, dict | frozendict) and self._are_names(by_name := dict(value)):
+            return [], by_name
         else:
             given = list(value) if isinstance(value, list | tuple) else [value]
         by_position = len(self._listed) - len(self._by_name)

@@ -49,6 +49,7 @@ from gong.history import Operation, Outcome
 from gong.history.formats.structs import is_zero
 from gong.history.python_calls import PythonCall
 from gong.history.rich_values import fields_in
+from gong.introspection.lazy_imports import loaded
 from gong.methods import is_read_only, operations_of
 
 _BUGS: Final = (
@@ -274,8 +275,10 @@ class ClassModel(Model):
         """Whether a result is the name of an exception that the method's module can refer to."""
         if type(output) is Raised:
             return True
-        names = vars(builtins) | inspect.unwrap(getattr(self.kind, f)).__globals__
-        found = names.get(output) if isinstance(output, str) else None
+        if not isinstance(output, str):
+            return False
+        names = inspect.unwrap(getattr(self.kind, f)).__globals__
+        found = loaded(names, output) if output in names else vars(builtins).get(output)
         return isinstance(found, type) and issubclass(found, Exception)
 
     def fits(self, f: str, count: int) -> bool:

@@ -192,7 +192,11 @@ def _converted(result: Value, like: Value) -> Value:
         return _mapping(result, like)
     if isinstance(result, AbstractSet | Elements):
         return _set(result, like)
-    if isinstance(result, tuple) and isinstance(like, dict) and hasattr(result, "_asdict"):
+    if (
+        isinstance(result, tuple)
+        and isinstance(like, dict | frozendict)
+        and hasattr(result, "_asdict")
+    ):
         return _mapping(result._asdict(), like)
     if isinstance(result, Iterator):  # a second comparison would find it empty
         raise UnrecordableError(type(result).__name__)
@@ -204,7 +208,11 @@ def _converted(result: Value, like: Value) -> Value:
 
 def _is_same_object(result: Value, like: Value) -> bool:
     """Containers are compared by their parts, because `==` does not tell 1 from true."""
-    return not isinstance(result, _COLLECTIONS) and is_value_object(result) and result == like
+    return (
+        not isinstance(result, (*_COLLECTIONS, frozendict))
+        and is_value_object(result)
+        and result == like
+    )
 
 
 def _response(result: Value, like: dict[str, Value]) -> Value:
@@ -248,7 +256,7 @@ def _scalar(result: Value, like: Value) -> Value:
 
 
 def _mapping(result: Mapping[Value, Value], like: Value) -> dict[Value, Value]:
-    likes = like if isinstance(like, dict) else {}
+    likes = like if isinstance(like, dict | frozendict) else {}
     has_strings = bool(likes) and all(isinstance(name, str) for name in likes)
     other = next(iter(likes.values()), None)
     names = [json_key(name) for name in result] if has_strings else list(result)
@@ -306,7 +314,7 @@ def _record(result: Value, like: Value) -> Value:
         name = result.class_name_
     if isinstance(like, list | tuple):
         return as_recorded(list(fields.values()), like)
-    if isinstance(like, dict):
+    if isinstance(like, dict | frozendict):
         return _mapping(fields, like)
     found = Instance(name, _mapping(fields, likes := fields_in(like)))
     is_same = type(like) is type(result) and token(found.parts_) == token(likes)

@@ -35,8 +35,8 @@ Node = Any
 
 (
     _TREE, _TUPLE, _LIST, _DICT, _SET, _FROZENSET, _OBJECT, _LATER, _SEEN, _CONSTANT, _INSTANCE,
-    _FILLED,
-) = range(12)  # fmt: skip
+    _FILLED, _FROZENDICT,
+) = range(13)  # fmt: skip
 
 _ATOMS: Final = frozenset({type(None), bool, int, float, complex, str, bytes})
 _MUTABLE: Final = frozenset({list, dict, set})
@@ -44,7 +44,7 @@ _TREES: Final = _MUTABLE | {tuple, frozenset}
 """`marshal` stores these, and sorts the elements of a set."""
 _IN_TREES: Final = _ATOMS | _TREES
 _CONTAINERS: Final[tuple[Any, ...]] = (list, deque, OrderedDict, dict)
-_CONSTANTS: Final = (type, FunctionType, ModuleType, Enum, re.Pattern)
+_CONSTANTS: Final = (type, FunctionType, ModuleType, Enum, re.Pattern, sentinel)
 _IMMUTABLE: Final = (Enum, Decimal, date, timedelta, UUID)
 _COUNTER: Final = re.compile(r"count\((-?\d+)(?:, (-?\d+))?\)")
 
@@ -159,6 +159,8 @@ class _Writer:
         if kind in _TREES:
             is_tree = self._finds_trees and self._is_tree(value)
             return (_TREE, value) if is_tree else self._container(value, depth)
+        if kind is frozendict:
+            return _FROZENDICT, self._nodes(value, depth), self._nodes(value.values(), depth)
         if kind in _FILLABLE and (kind in UNORDERED_TYPES or not getattr(value, "__dict__", None)):
             return self._filled(value, depth)
         if depth <= _DEPTH_MAX and is_plain(kind):
@@ -326,6 +328,8 @@ def is_constant(value: Any) -> bool:  # noqa: ANN401 - any object
     """Whether copies can share the value."""
     if type(value) in (tuple, frozenset):
         return all(map(is_constant, value))
+    if type(value) is frozendict:
+        return all(map(is_constant, value.items()))
     if isinstance(value, BuiltinFunctionType):
         return isinstance(value.__self__, ModuleType | type | None)
     return type(value) in _ATOMS or type(value) is object or isinstance(value, _CONSTANTS)
@@ -378,6 +382,8 @@ class _Reader:
         tag, first = node[0], node[1]
         if tag in (_TUPLE, _FROZENSET):
             return (tuple if tag == _TUPLE else frozenset)(self._values(first))
+        if tag == _FROZENDICT:
+            return frozendict(zip(self._values(first), self._values(node[2]), strict=True))
         value: Any = [] if tag == _LIST else {} if tag == _DICT else self._sets()
         self._objects.append(value)
         if tag == _LIST:

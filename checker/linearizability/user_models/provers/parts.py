@@ -310,7 +310,7 @@ def _keys_of(*values: State) -> Sequence[Hashable]:
     """Return the keys of these values, as far as they are maps whose keys a certificate can store."""
     keys: list[State] = []
     for value in values:
-        if isinstance(value, dict):
+        if isinstance(value, dict | frozendict):
             keys += value
         elif isinstance(value, tuple | list | frozenset):
             keys += sorted(
