@@ -8,6 +8,7 @@ import pytest
 import gong
 from gong.checker.models.classes.snapshots import restored, snapshot
 from gong.checker.values import scalars, token
+from gong.history.recording.unseen import UnseenChanges, digests
 from tests.support.strategies import operation
 from tests.support.user_package import user_package as user_package  # noqa: PLC0414 - a fixture
 
@@ -165,3 +166,16 @@ def test_a_file_can_name_a_class_that_the_model_imports_lazily(user_package):
     item = model.binder.decoder.decoded({"record": ["elsewhere:Item", [["name", "a"]]]})
     assert type(item) is import_module("parts.items").Item
     assert model.problem(gong.Action("add", None, "Full")) is None
+
+
+def test_a_recording_sees_a_change_inside_a_frozendict():
+    register = Register()
+    register.write(frozendict(a=(items := [])))
+    before = digests(register)
+    unseen = UnseenChanges(Register, register)
+    unseen.before_call("first")
+    unseen.at_end("first", 1)
+    items.append(1)
+    unseen.before_call("second")
+    assert list(unseen.found) == ["value"]
+    assert digests(register) != before
