@@ -13,6 +13,7 @@ from inspect import isclass, isfunction, ismodule
 from typing import Any, Final, Literal
 
 from gong.harness.cluster.interface import System
+from gong.introspection.lazy_imports import loaded
 
 _NOT_FOLLOWED: Final = frozenset({"gong", "pytest", "_pytest", *sys.stdlib_module_names})
 """Packages whose own imports say nothing about an adapter's clients."""
@@ -33,7 +34,7 @@ def uses_asyncio(owner: object, method: object = None) -> bool:
     namespace = getattr(method, "__globals__", {})
     if namespace.get("__name__", "").startswith("gong.harness.faults."):  # the frequent case
         return False
-    packages = set(_packages_in([namespace]))
+    packages = set(_packages_in([_imported(namespace)]))
     return "asyncio" in packages and "trio" not in packages
 
 
@@ -53,7 +54,7 @@ def needs_asyncio(error: BaseException) -> bool:
 def _imports_asyncio(adapter: type, root: type = System) -> bool:
     # The module of an adapter's file may not be in sys.modules, but its functions refer to it.
     namespaces = [
-        member.__globals__
+        _imported(member.__globals__)
         for base in adapter.__mro__
         if base is not root and issubclass(base, root)
         if root is System or not base.__module__.startswith("gong.")
@@ -73,6 +74,11 @@ def _imports_asyncio(adapter: type, root: type = System) -> bool:
             if name.partition(".")[0] in packages and ismodule(module)
         ]
     return False
+
+
+def _imported(namespace: dict[str, Any]) -> dict[str, Any]:
+    """Perform the lazy imports of a user's module. Those of a library may be many, and are optional."""
+    return {name: loaded(namespace, name) for name in list(namespace)}
 
 
 def _packages_in(namespaces: Iterable[dict[str, Any]]) -> Iterator[str]:
