@@ -17,6 +17,7 @@ from gong.harness.run.display import summary
 from gong.harness.run.result import CODES, RunResult
 from gong.harness.virtual.usage import tree_cpu_s
 from tests.generated.case import BUSY, DISK_FAULTS
+from tests.support.system_calls import pidfd_open
 
 CPU_LIMIT_S = float(os.environ.get("GONG_CASE_CPU_S", "150"))
 REAL_LIMIT_S = 900
@@ -115,7 +116,7 @@ def _stop(process, number):
     """Send a signal, and wait for the workers too, which stop their runs if they lose the command."""
     tasks = Path(f"/proc/{process.pid}/task").iterdir()
     children = [int(pid) for task in tasks for pid in (task / "children").read_text().split()]
-    workers = [*map(os.pidfd_open, children)]
+    workers = [*map(pidfd_open, children)]
     process.send_signal(number)
     for worker in workers:
         select.select([worker], [], [], REAL_LIMIT_S)

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from urllib.parse import quote
 
 from tests.generated.case import COMPOSED
-from tests.support.harness.images import entry, write_image
+from tests.support.harness.images import entry, place_of, write_image
 
 SOURCE = Path(__file__).with_name("project")
 ESCAPE_CODES = ("\x1b]0;title\x07", "\x1b[38;5;99m", "\x9b2K", "\x1bM")
@@ -302,5 +302,5 @@ def _library():
                 linked = subprocess.check_output(["ldd", file], text=True)
                 needed = re.findall(r"=> (/\S*libffi\S+)", linked)
                 entries.append(entry(name, file.read_bytes()))
-                entries += (entry(each[1:], Path(each).read_bytes()) for each in needed)
+                entries += (entry(place_of(each), Path(each).read_bytes()) for each in needed)
     return entries

@@ -21,8 +21,9 @@ _LEVELS = {
     "undecided": ("meaningless", "incomplete", "suspect", "inconclusive"),
 }
 BEGAN = "the sabotage began"
-_OF_LONG_OUTAGES = re.compile(r"only \d+ of \d+ requests of")
-"""The store has no replicas, so this note may be true without any sabotage."""
+_OF_LONG_OUTAGES = re.compile(r"only \d+ of \d+ requests of|partition affected no traffic")
+"""The store has no replicas, so these notes may be true without any sabotage: while one node is down,
+few requests succeed, and a partition meets no message."""
 _OF_SHORT_TESTS = re.compile(r"\bonly \d+ runs?\b|no fault was injected|no run injected a fault")
 
 

@@ -21,6 +21,7 @@ from gong.harness.cluster.disk.mount import open_disks
 from gong.harness.cluster.disk.sectors import pieces
 from gong.harness.cluster.disk.volume import Volume
 from tests.support.harness.disks import need_disks
+from tests.support.system_calls import RWF_DSYNC, pwrite_with_flags
 
 DIRECTORIES = ("/a", "/b")
 PATHS = [f"{directory}/{name}" for directory in DIRECTORIES for name in "xyz"]
@@ -225,7 +226,9 @@ class Mounted:
     def write_synced(self, path, offset, data, how):
         def write(file):
             if how != "msync":
-                os.pwritev(file, [data], offset, os.RWF_DSYNC if how == "RWF_DSYNC" else 0)
+                pwrite_with_flags(
+                    file, bytearray(data), offset, RWF_DSYNC if how == "RWF_DSYNC" else 0
+                )
                 return
             if offset + len(data) > os.fstat(file).st_size:
                 os.ftruncate(file, offset + len(data))
@@ -339,7 +342,7 @@ def write_asynchronously(path, byte, flags, write_flags):
 async def test_an_asynchronous_direct_write_is_durable_if_it_asks_for_a_sync(tmp_path):
     need_disks()
     root = tmp_path / "n1"
-    ways = {"O_DSYNC": (os.O_DSYNC, 0), "RWF_DSYNC": (0, os.RWF_DSYNC), "neither": (0, 0)}
+    ways = {"O_DSYNC": (os.O_DSYNC, 0), "RWF_DSYNC": (0, RWF_DSYNC), "neither": (0, 0)}
     async with open_disks({1: root}, tmp_path / "log") as disks:
         for name in ways:
             (root / name).write_bytes(b"o" * mmap.PAGESIZE)

@@ -13,6 +13,7 @@ import pytest
 
 from gong.harness.cluster.disk.mount import open_disks
 from tests.support.harness.disks import need_disks
+from tests.support.system_calls import copy_file_range
 
 pytestmark = pytest.mark.process
 
@@ -75,7 +76,7 @@ class Program:
             "drop cache": lambda: os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED),
             "ftruncate": lambda: os.ftruncate(file, size),
             "fallocate": lambda: checked(LIBC.fallocate(file, choose([0, 1, PUNCH_HOLE]), *span)),
-            "copy": lambda: os.copy_file_range(file, second, size, 0, offset),
+            "copy": lambda: copy_file_range(file, second, size, 0, offset),
             "fsync": lambda: os.fsync(file),
             "flock": lambda: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB),
             "fstat": lambda: (summary(os.fstat(file)), os.path.sameopenfile(file, second)),

@@ -94,6 +94,12 @@ def write_image(directory, name, *, programs=("sh",), files=None, entries=(), **
     return write_archive(file, name, layers, **config)
 
 
+def place_of(library):
+    """Return the path of a library in an image. One that lies beside its program would not be found."""
+    is_standard = library.startswith(("/lib", "/usr/lib"))
+    return library[1:] if is_standard else f"usr/lib/{Path(library).name}"
+
+
 @cache
 def _base_layer(programs):
     found = {Path(each).name: shutil.which(each) for each in programs}
@@ -102,7 +108,7 @@ def _base_layer(programs):
     files = {f"usr/bin/{name}": path for name, path in found.items()}
     if found:  # ldd fails if one of the programs is static, but still lists the others
         listing = subprocess.run(["ldd", *found.values()], capture_output=True, check=False).stdout
-        files |= {each[1:]: each for each in re.findall(r"(/\S+) \(0x", listing.decode())}
+        files |= {place_of(each): each for each in re.findall(r"(/\S+) \(0x", listing.decode())}
     return tar(
         *(entry(f"{name}/") for name in ("usr/bin", "etc", "run", "var/lib")),
         entry("tmp/", mode=0o1777),

@@ -12,8 +12,8 @@ import trio
 
 from gong.harness.cluster.disk.mount import open_disks
 from tests.support.harness.disks import need_disks
-from tests.support.needed import is_missing
 from tests.support.processes import wait_until
+from tests.support.system_calls import RWF_DSYNC, RWF_SYNC, pwrite_with_flags
 
 pytestmark = pytest.mark.process
 
@@ -50,14 +50,11 @@ def pages(path):
 def write(path, page, letter, flags=0, write_flags=0):
     with mmap.mmap(-1, PAGE) as aligned, open(os.open(path, os.O_RDWR | flags), "wb") as file:  # noqa: PTH123
         aligned.write(letter * PAGE)
-        os.pwritev(file.fileno(), [aligned], page * PAGE, write_flags)
+        pwrite_with_flags(file.fileno(), aligned, page * PAGE, write_flags)
 
 
-@pytest.mark.parametrize("name", ["O_SYNC", "O_DSYNC", "RWF_DSYNC", "RWF_SYNC"])
-async def test_a_synchronous_write_covers_itself_and_earlier_direct_writes(mounted, name):
-    if not hasattr(os, name):
-        is_missing(f"a build of Python that has os.{name}")
-    flags = (getattr(os, name), 0) if name.startswith("O_") else (0, getattr(os, name))
+@pytest.mark.parametrize("flags", [(os.O_SYNC, 0), (os.O_DSYNC, 0), (0, RWF_DSYNC), (0, RWF_SYNC)])
+async def test_a_synchronous_write_covers_itself_and_earlier_direct_writes(mounted, flags):
     async with mounted() as (disk, path):
         write(path, 0, b"a")
         write(path, 1, b"b", os.O_DIRECT)

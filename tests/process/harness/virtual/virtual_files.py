@@ -50,12 +50,12 @@ def bind(name):
 def times():
     def stamped(file, function, *arguments):
         """Return which of the times of modification and change a call sets to the present."""
-        before = time.time()
-        while (began := time.clock_gettime(COARSE) - 1e-6) <= before:
+        before = time.time_ns()
+        while (began := time.clock_gettime_ns(COARSE)) <= before:
             time.sleep(0.001)
         function(*arguments)
-        status = os.stat(file)
-        return "".join(k for k in "mc" if began <= getattr(status, f"st_{k}time") <= time.time())
+        status, now = os.stat(file), time.time_ns()
+        return "".join(k for k in "mc" if began <= getattr(status, f"st_{k}time_ns") <= now)
 
     for create in (os.mkdir, os.mkfifo, bind):
         assert stamped(create.__name__, create, create.__name__) == "mc", create
@@ -215,7 +215,7 @@ def choices():
     for name in "abcdefgh":
         Path(name).write_text(name)
     print(os.listdir())
-    for file in (".", "a", "/dev/shm", os.pipe()[0], os.memfd_create("")):
+    for file in (".", "a", "/dev/shm", os.pipe()[0], LIBC.memfd_create(b"", 0)):
         print(os.stat(file), os.stat(file).st_ctime_ns)
     print(os.stat("/proc/self").st_mtime, os.ttyname(os.openpty()[1]))
 
@@ -228,11 +228,17 @@ def replaced_contents():
         size = read(file, buffers, *arguments)
         return b"".join(buffers)[:size]
 
+    def preadv2(file, buffers):
+        """Read at the file's position. Some builds of Python, such as conda's, cannot."""
+        arrays = [(ctypes.c_char * len(each)).from_buffer(each) for each in buffers]
+        vector = b"".join(struct.pack("PN", ctypes.addressof(each), len(each)) for each in arrays)
+        return LIBC.preadv2(file, vector, len(arrays), ctypes.c_int64(-1), 0)
+
     for path in "/proc/loadavg", "/dev/urandom":
         file = os.open(path, os.O_RDONLY)
         print(scattered(os.readv), scattered(os.preadv, 0), sep="\n")
         os.lseek(file, 0, os.SEEK_SET)
-        print(scattered(os.preadv, -1))  # it reads at the file's position
+        print(scattered(preadv2))
         copy = os.open("copy", os.O_WRONLY | os.O_CREAT)
         assert error_of(os.sendfile, copy, file, 0, 20) == "EINVAL"
 
