@@ -4,9 +4,10 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from gong.checker.support.indices import index_of
+from gong.enums import PublicEnum
 
 
-class Anomaly(StrEnum):
+class Anomaly(StrEnum, metaclass=PublicEnum):
     """The name of a kind of violation. Each is equal to its name in `gong check --json`.
 
     `docs/concepts.md` defines them.
