@@ -42,6 +42,7 @@ for module, prefixes in {
     for name in dir(module):
         if name.startswith(prefixes):
             delattr(module, name)
+os.process_cpu_count = os.cpu_count  # as Python defines it without sched_getaffinity
 
 for package in ("checker", "clients", "harness", "history", "node"):
     root = pathlib.Path(importlib.import_module(f"gong.{package}").__file__).parent
