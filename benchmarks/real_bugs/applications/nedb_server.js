@@ -2,6 +2,10 @@
 
 const http = require("node:http");
 const { text } = require("node:stream/consumers");
+const util = require("node:util");
+
+// NeDB calls these functions, which Node.js no longer has.
+Object.assign(util, { isDate: util.types.isDate, isRegExp: util.types.isRegExp, isArray: Array.isArray });
 const Datastore = require("nedb");
 
 const [filename, host, port] = process.argv.slice(2);
