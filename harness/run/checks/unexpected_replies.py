@@ -14,6 +14,8 @@ from gong.harness.adapters.text_clients import UnexpectedReply
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.client_errors import error_groups, pattern
+from gong.harness.timeline.faults import Fault
+from gong.harness.timeline.suspects import AFTERMATH_S
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
@@ -46,7 +48,7 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
     served = [each for each in operations if each.outcome is Outcome.OK and is_read(each.f)]
     knows_absent = run.observed.start.knows_absent or any(each.output is None for each in served)
     refusals = {_form(each) for each in unexpected if not is_read(each.f)}
-    if read := _usual_miss(unchecked, served, refusals):
+    if read := _usual_miss(unchecked, served, refusals, run.timeline.faults):
         reply = str(read.error).removeprefix(_PREFIX)
         text = (
             "a node often gave reads a reply that no write got, so it may be no refusal, and hide "
@@ -99,9 +101,12 @@ def _form(operation: Operation) -> tuple[str, str]:
 
 
 def _usual_miss(
-    unchecked: Sequence[Operation], served: Sequence[Operation], refusals: set[tuple[str, str]]
+    unchecked: Sequence[Operation],
+    served: Sequence[Operation],
+    refusals: set[tuple[str, str]],
+    faults: Sequence[Fault],
 ) -> Operation | None:
-    """Return a read with a reply that is usual at its node, and is not among the refusals."""
+    """Return a read with a reply that is usual at its node, and that no refusal or fault explains."""
     totals = Counter(each.node for each in (*unchecked, *served))
     groups: dict[object, list[Operation]] = {}
     for each in unchecked:
@@ -109,5 +114,13 @@ def _usual_miss(
             groups.setdefault((each.node, form), []).append(each)
     for reads in groups.values():
         if len(reads) > _USUAL_SHARE * totals[reads[0].node]:
-            return reads[-1]
+            # A drill sends most of its reads during a failover, so the share alone says little.
+            calm = (each for each in reversed(reads) if not _is_near(each, faults))
+            if read := next(calm, None):
+                return read
     return None
+
+
+def _is_near(read: Operation, faults: Sequence[Fault]) -> bool:
+    start, end = read.call_time - AFTERMATH_S * NS_PER_S, read.return_time or read.call_time
+    return any(start <= fault.end and fault.start <= end for fault in faults)
