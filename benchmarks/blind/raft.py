@@ -251,7 +251,8 @@ class Raft(Server):
             self.applied = index
             self.log.store_snapshot(index, last_term, self.data)
             print(f"installed a snapshot at index {index}")
-        self.send(sender, "appended", term, index)
+        # Entries that begin before a later snapshot of this node would be ignored again and again.
+        self.send(sender, "appended", term, max(index, self.log.base))
 
 
 if __name__ == "__main__":
