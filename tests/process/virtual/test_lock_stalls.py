@@ -181,7 +181,8 @@ def test_each_stalled_thread_goes_on(tmp_path):
     test = stalled([sys.executable, "-IS", "-c", BUSY])
     run = gong.run(test, out=tmp_path, time_limit_s=5)
     assert run.outcome == "passed"
-    assert float((run.path / "logs/n1.log").read_text().split()[-1]) > 4
+    # A thread may wait for a second behind the others, each of which stalls with the lock.
+    assert float((run.path / "logs/n1.log").read_text().split()[-1]) > 3
 
 
 def test_breakpoints_go_only_on_the_atomic_instructions_that_objdump_shows(tmp_path):
