@@ -90,7 +90,7 @@ def normalize_result(kind: Answer, value: Value, output: Value) -> Any:  # noqa:
 
 def reports_failure(output: Value) -> bool:
     """Whether a string or an object reports a failure or an unknown outcome."""
-    if isinstance(output, dict | frozendict):
+    if isinstance(output, (dict, frozendict)):
         return any(
             _is_bad(name.lower(), told) for name, told in output.items() if type(name) is str
         )

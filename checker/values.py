@@ -78,7 +78,7 @@ def token(value: Value) -> Hashable:
     if isinstance(value, _SEQUENCES):
         is_plain = _PLAIN.issuperset(map(type, value))
         return Token("list", tuple(value if is_plain else map(token, value)))
-    if isinstance(value, dict | frozendict):
+    if isinstance(value, (dict, frozendict)):
         pairs = zip(map(token, value), map(token, value.values()), strict=True)
         return Token("object", frozenset(pairs))
     if isinstance(value, set | frozenset):
@@ -130,7 +130,7 @@ def scalars(value: Value) -> list[Hashable]:
     """Return the strings and numbers in a value, from left to right. The names in an object do not count."""
     if type(value) in _SCALARS:
         return [value]
-    if isinstance(value, dict | frozendict):
+    if isinstance(value, (dict, frozendict)):
         value = list(value.values())
     elif isinstance(value, set | frozenset):
         value = sorted(value, key=repr)

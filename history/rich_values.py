@@ -92,7 +92,7 @@ def snapshot_of(value: Any, *, tell_apart: bool = True, depth: int = 0) -> Any: 
     def part(item: Any) -> Any:  # noqa: ANN401
         return snapshot_of(item, tell_apart=tell_apart, depth=depth + 1)
 
-    if isinstance(value, dict | frozendict):
+    if isinstance(value, (dict, frozendict)):
         copy = {part(name): part(item) for name, item in value.items()}
         return copy if isinstance(value, dict) else frozendict(copy)  # it may be a key
     for kind, made in _COLLECTIONS:

@@ -293,7 +293,7 @@ class Recorder:
         if type(value) is list and PLAIN.issuperset(map(type, value)):
             return value.copy()
         check_value(value)
-        return deepcopy(value) if isinstance(value, list | tuple | dict | frozendict) else value
+        return deepcopy(value) if isinstance(value, (list, tuple, dict, frozendict)) else value
 
     def _next_time(self) -> int:
         return max(self._clock(), self._time + 1)

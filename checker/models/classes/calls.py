@@ -141,7 +141,7 @@ class Parameters:
         value = _copied(value)
         if self._is_single:
             given = [value]
-        elif isinstance(value, dict | frozendict) and self._are_names(by_name := dict(value)):
+        elif isinstance(value, (dict, frozendict)) and self._are_names(by_name := dict(value)):
             return [], by_name
         else:
             given = list(value) if isinstance(value, list | tuple) else [value]

@@ -194,7 +194,7 @@ def _converted(result: Value, like: Value) -> Value:
         return _set(result, like)
     if (
         isinstance(result, tuple)
-        and isinstance(like, dict | frozendict)
+        and isinstance(like, (dict, frozendict))
         and hasattr(result, "_asdict")
     ):
         return _mapping(result._asdict(), like)
@@ -256,7 +256,7 @@ def _scalar(result: Value, like: Value) -> Value:
 
 
 def _mapping(result: Mapping[Value, Value], like: Value) -> dict[Value, Value]:
-    likes = like if isinstance(like, dict | frozendict) else {}
+    likes = like if isinstance(like, (dict, frozendict)) else {}
     has_strings = bool(likes) and all(isinstance(name, str) for name in likes)
     other = next(iter(likes.values()), None)
     names = [json_key(name) for name in result] if has_strings else list(result)
@@ -314,7 +314,7 @@ def _record(result: Value, like: Value) -> Value:
         name = result.class_name_
     if isinstance(like, list | tuple):
         return as_recorded(list(fields.values()), like)
-    if isinstance(like, dict | frozendict):
+    if isinstance(like, (dict, frozendict)):
         return _mapping(fields, like)
     found = Instance(name, _mapping(fields, likes := fields_in(like)))
     is_same = type(like) is type(result) and token(found.parts_) == token(likes)

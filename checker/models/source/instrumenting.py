@@ -220,7 +220,8 @@ class Instrumenter(ast.NodeTransformer):
     ) -> ast.expr:
         if any(isinstance(one, ast.NamedExpr | ast.Await) for one in ast.walk(node)):
             return _unfamiliar("an assignment in a comprehension")
-        if node.value is None if isinstance(node, ast.DictComp) else type(node.elt) is ast.Starred:
+        item = node.value if isinstance(node, ast.DictComp) else node.elt
+        if item is None or isinstance(item, ast.Starred):  # `{**d for …}` has no value
             return _unfamiliar("unpacking in a comprehension")
         self.generic_visit(node)
         if isinstance(node, ast.DictComp):
