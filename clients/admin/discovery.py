@@ -57,7 +57,7 @@ class Contact:
     is_master: bool = True
     fallbacks: tuple[Address, ...] = ()
     """More replicas, to try in this order."""
-    source: str = "--replica"
+    source: str = "--endpoints"
     """The option or environment variable that named the replicas, for error messages."""
     cluster: str = ""
     """The name that the cluster must have, if it is known."""
@@ -65,7 +65,7 @@ class Contact:
     """How long to wait for replicas that may just have been started."""
 
     @classmethod
-    def of_replicas(cls, addresses: Iterable[Address], source: str = "--replica") -> Contact:
+    def of_replicas(cls, addresses: Iterable[Address], source: str = "--endpoints") -> Contact:
         """Make a contact from at least one address of a replica."""
         first, *others = dict.fromkeys(addresses)
         return cls(first, is_master=False, fallbacks=tuple(others), source=source)

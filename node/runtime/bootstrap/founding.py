@@ -254,7 +254,7 @@ class Founding:
         if config.protocol == OBJECT_PROTOCOL:
             return f"; to add it, start it with join={member!r}"
         return (
-            f"; to add it, start it with --join and then run: gong admin --replica"
+            f"; to add it, start it with --join and then run: gong admin --endpoints"
             f" {member} add {self._replica} {own.client_address}"
         )
 

@@ -94,7 +94,7 @@ async def test_editing_the_config_does_not_grow_one_replica_to_three(
             f"replica {number} is in its configuration file but is not a member"
             in machines.running[number].said
         )
-        command = f"gong admin --replica {machines.client_address(1)} add {number} "
+        command = f"gong admin --endpoints {machines.client_address(1)} add {number} "
         assert command + str(machines.client_address(number)) in machines.running[number].said
     assert await machines.read("paid", 1) == "yes"
 
