@@ -114,6 +114,12 @@ def test_a_recorded_call_keeps_its_types_and_its_exception(sample, capsys):
         assert checked.code == 0, name
 
 
+@with_samples("frozen.cbor")
+def test_a_recorded_frozendict_is_still_hashable(sample, capsys):
+    for name in ("frozen.jsonl", "frozen.cbor"):
+        assert caller(capsys)("check", name, "--model", "frozen_calls.py:Seen").code == 0, name
+
+
 @with_samples("counted.jsonl")
 def test_a_recording_keeps_its_caller_and_what_it_knows_about_the_object(sample, capsys):
     history = load("counted.jsonl")
@@ -146,6 +152,14 @@ def test_a_local_proof_about_a_class_is_verified(sample, capsys, name, step):
     assert step in Path(f"{name}.proof").read_text()
     model = f"--model=local_proofs.py:{name}"
     assert caller(capsys)("verify", f"{name}.jsonl", f"{name}.proof", model).code == 0
+
+
+@pytest.mark.medium
+@with_samples("StoreStep.proof")
+def test_a_local_proof_about_a_step_is_verified(sample, capsys):
+    assert '"rule": "values"' in Path("StoreStep.proof").read_text()
+    model = "--model=local_proofs.py:StoreStep"
+    assert caller(capsys)("verify", "StoreStep.jsonl", "StoreStep.proof", model).code == 0
 
 
 @with_samples("shards.jsonl")

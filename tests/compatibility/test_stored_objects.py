@@ -12,7 +12,7 @@ from gong.node.replicated.reading import comparable
 from gong.node.replicated.shortage import Point
 from gong.node.replicated.state import ObjectState
 from gong.node.replicated.values import Encoder, decode
-from tests.compatibility.project import object_members
+from tests.compatibility.project import object_locks, object_members
 from tests.compatibility.project.object_releases import till
 from tests.compatibility.project.replicated_object import Shelf, newer_values, values
 from tests.compatibility.samples import with_samples
@@ -90,6 +90,19 @@ async def test_an_upgrade_goes_on_after_a_statement_that_excuses_an_absent_membe
         await group[1].object.charge()
         for member in group.values():
             assert await member.object.get() == 1 + 2  # the unexecuted call was dropped
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("directory", "backup"), [("locks", None), ("new", "locks.gong")])
+@with_samples("locks.gong")
+async def test_locks_frozendicts_and_sentinels_are_kept(sample, directory, backup):
+    kind, restore = object_locks.Cabinet, backup and sample / backup
+    async with open_group(kind, sample / directory, count=1, restore=restore) as group:
+        assert not await group[1].object.try_lock()
+        for key in ("snapshot", "log"):
+            found = await group[1].object.get(key)
+            assert repr(found) == repr(object_locks.labels())
+            assert found["b"][0] is object_locks.MISSING
 
 
 def test_attrs_and_pydantic_keep_their_bytes_until_all_members_are_upgraded():

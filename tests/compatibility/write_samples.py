@@ -49,7 +49,7 @@ STAMPED = (
 ASSERTION = {"assert_type": "always", "message": "sums", "condition": False, "hit": True}
 REMEMBER = """
 from pathlib import Path
-import gong.checker.trusted_models as trusted_files
+from gong.checker.models import trusted_files
 trusted_files.files_of = lambda name: [Path(name)]  # the digest must not depend on this directory
 trusted_files.remember("own_model.py")
 """
@@ -95,8 +95,7 @@ def cluster(release, protocol, *, has_snapshots=True, has_backup=False):
 
 def run(release):
     release.gong(
-        "run --replicas=3 --clients=2 --keys=2 --rate=15 --time-limit=8 --seed=1"
-        " --nemesis=kill-leader"
+        "run --nodes=3 --clients=2 --keys=2 --rate=15 --time-limit=8 --seed=1 --faults=kill-leader"
     )
     shutil.copy(release.folder / "runs/latest/history.jsonl", release.folder / "valid.jsonl")
     shutil.copy(
@@ -107,11 +106,8 @@ def run(release):
         release.gong(f"check {name}.jsonl --model=kv --certificate={name}.certificate", status)
 
 
-def observations(release):
-    release.gong(
-        "run --replicas=3 --clients=4 --keys=2 --rate=15 --time-limit=8 --seed=1"
-        " --nemesis=kill-leader --virtual-time"
-    )
+def observations(release, load="--rate=15 --time-limit=8 --faults=kill-leader"):
+    release.gong(f"run --nodes=3 --clients=4 --keys=2 --seed=1 --virtual-time {load}")
     release.gong("judge runs/latest")
     shutil.rmtree(release.folder / "runs/latest/virtual-time")
 
@@ -186,6 +182,10 @@ def recorded_calls(release):
     release.run("python", shutil.copy(PROJECT / "recorded_calls.py", release.folder))
 
 
+def frozen_calls(release):
+    release.run("python", shutil.copy(PROJECT / "frozen_calls.py", release.folder))
+
+
 def entries(release):
     """Sixteen puts overlap, which is too many for a search of the whole object."""
     shutil.copy(PROJECT / "separate_entries.py", release.folder)
@@ -212,6 +212,7 @@ def local_proofs(release):
         "Total": [*puts, get | {"output": 60}, puts[0], get | {"output": 60}],
         "Revisions": [*numbered, *lost, {"f": "get", "value": 19, "output": [20, None]}],
         "Falling": [*puts, get | {"output": 60}, get | {"output": 59}],
+        "StoreStep": [*puts, get | {"output": None}],
     }
     for name, calls in histories.items():
         rows = ({"process": n, "call": 2 * n, "return": 2 * n + 1} | c for n, c in enumerate(calls))
@@ -252,6 +253,11 @@ def object_excusing(release):
     release.run("python", str(PROJECT / "object_excusing.py"), *addresses)
 
 
+def object_locks(release):
+    [port] = free_ports(1, Random())
+    release.run("python", str(PROJECT / "object_locks.py"), f"127.0.0.1:{port}")
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -264,9 +270,11 @@ SAMPLES = {
         for name in ("multipaxos", "mdl", "epaxos", "spaxos")
     },
     "recorded_calls": recorded_calls,
+    "frozen_calls": frozen_calls,
     "entries": entries,
     "local_proofs": local_proofs,
     "observations": observations,
+    "storm": partial(observations, load="--rate=10 --time-limit=15 --faults=storm"),
     "cluster_backup": partial(cluster, protocol="multipaxos", has_snapshots=False, has_backup=True),
     **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
     **{
@@ -277,11 +285,14 @@ SAMPLES = {
     "object_members": object_members,
     "object_releases": object_releases,
     "object_excusing": object_excusing,
+    "object_locks": object_locks,
 }
 
 
 def main(version, environment, *names):
     environment = Path(environment).resolve()
+    asked = environment / "bin/python", "-c", "import sys; print(sys.base_prefix)"
+    python = Path(subprocess.check_output(asked, text=True).strip())
     for name in names or SAMPLES:
         with (
             TemporaryDirectory(dir="/tmp", prefix="sample-") as folder,
@@ -291,6 +302,7 @@ def main(version, environment, *names):
             placeholders = {
                 str(environment): "/ENVIRONMENT",
                 str(ROOT): "/REPOSITORY",
+                **{f"{prefix}/": "/PYTHON/" for prefix in (python, python.resolve())},
                 home: "/HOME",
                 platform.platform(): "Linux",
             }

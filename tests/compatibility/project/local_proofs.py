@@ -1,4 +1,4 @@
-"""Classes whose violations are proved from one key, from one result, from two, and with counted unknown outcomes."""
+"""Models whose violations are proved from one key, from one result, from two, and with counted unknown outcomes."""
 
 import gong
 
@@ -12,6 +12,18 @@ class Store:
 
     def get(self, name):
         return self.values.get(name)
+
+
+class StoreStep(gong.Model):
+    name, initial = "store", frozenset()
+
+    def step(self, state, action):
+        values = dict(state)
+        if action.f == "put":
+            values[action.value[0]] = action.value[1]
+            return frozenset(values.items())
+        is_legal = action.output is gong.UNKNOWN or action.output == values.get(action.value)
+        return state if is_legal else gong.ILLEGAL
 
 
 class Total:

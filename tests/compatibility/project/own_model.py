@@ -1,18 +1,22 @@
 """A test with a model of its own, whose runs therefore store their linearization."""
 
+import itertools
+
 import gong
+
+NUMBERS = itertools.count()
 
 
 class Count(gong.Model):
     name, operations, initial = "count", ("count",), 0
 
     def step(self, state, action):
-        return state + 1
+        return state + 1 if action.output in (gong.UNKNOWN, state) else gong.ILLEGAL
 
 
 class Client:
     def count(self):
-        return None
+        return next(NUMBERS)
 
 
 class System(gong.System):
