@@ -51,8 +51,11 @@ _ESCAPE: Final = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b]*(?:\a|\x1b\
 _UP_TO_PROGRESS: Final = re.compile(rb"\A.*\r(?![\r\n])[^\n]*", re.DOTALL)
 """A progress meter, such as curl's, returns to the start of its line to rewrite it."""
 _NO_ERRORS: Final = ("ok", "none", "nil", "null", "success", "0")
-_ADDRESS: Final = re.compile(r"(?:([\w.-]+):|^:?|=:?)(\d{2,5})(?![\w.])")
-"""An address in an argument, or a port that stands alone."""
+_ADDRESS: Final = re.compile(r"(?:(?<![\w.-])([\w.-]+):|^:?|=:?)(\d{2,5})(?![\w.])")
+"""An address in an argument, or a port that stands alone.
+
+A host must begin a word. Otherwise, a long value would be scanned again from each of its characters.
+"""
 _RETRY_S: Final = 0.4
 _nonces: Final = count(1)
 

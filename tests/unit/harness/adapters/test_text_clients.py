@@ -182,6 +182,7 @@ def test_only_a_program_that_did_not_start_has_certainly_failed(words, error):
         ("http://localhost:7002/k1", 2),
         ("--endpoints=127.0.0.1:7001,127.0.0.1:7002", None),
         ("--config cluster.toml 4000", None),
+        pytest.param(f"127.0.0.1:7002 {'v' * 130_000} {'1' * 130_000}", 2, id="long values"),
     ],
 )
 def test_a_program_with_one_address_goes_to_that_node(arguments, number):
