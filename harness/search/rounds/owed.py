@@ -28,9 +28,11 @@ def obligations_of(given: PartialOptions, system: VariedSystem) -> list[Obligati
     for recipe in test.recipes:
         if recipe not in used:
             listed += test.owe(recipe, carries_workloads=True)
+    # The faults that only the adapter adds must not keep a short search from the usual first run.
+    first = () if "faults" in given else listed[:1]
     # If an obligation is listed twice, its first entry counts.
     by_name: dict[str, Obligation] = {}
-    for each in (*_of_named_faults(test), *listed):
+    for each in (*first, *_of_named_faults(test), *listed):
         by_name.setdefault(each.name, each)
     return list(by_name.values())
 

@@ -36,6 +36,16 @@ def test_the_first_run_of_the_own_store_kills_the_leader_and_cuts_it_off(seed):
     assert run.options.nodes == 3
 
 
+@pytest.mark.medium
+def test_a_fault_that_the_adapter_adds_comes_after_the_kill_and_the_partition():
+    class Timeless(Server):
+        varied_faults = ("clock-jump",)
+
+    first, second = search(Timeless, 2)
+    assert set(first.kinds) == {"kill-leader", "partition-leader"}
+    assert "clock-jump" in second.kinds
+
+
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_a_search_opens_with_a_kill_and_a_partition_and_then_racing_writes(jobs):
     first, second = search(Server, 2, jobs=jobs)
