@@ -23,7 +23,7 @@ from itertools import chain, repeat
 from operator import attrgetter, contains, or_
 from pathlib import PosixPath, PurePosixPath
 from random import Random
-from types import MemberDescriptorType, ModuleType, SimpleNamespace
+from types import FunctionType, MemberDescriptorType, ModuleType, SimpleNamespace
 from typing import Any, Final, NoReturn, get_args, get_origin
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -133,6 +133,7 @@ NEWER_TYPES: Final = (*_NEWER_CONVERSIONS, *generics.ALIASES, SentinelName, froz
 """The types that `Style.OLD` lacks."""
 
 _WAITING: Final = ("threading", "queue", "_queue", "asyncio.locks", "asyncio.queues")
+_NO_FUNCTIONS: Final = "as a default_factory, use a class, such as list or one of your own"
 _NO_WAITING: Final = (
     "a member runs one method at a time, so no method can wait for another: replace a queue with a"
     " deque or a heapq list, and an event, a condition or a semaphore with a plain value"
@@ -318,6 +319,8 @@ class Classes:
         what = f"a value of the type {module}{kind.__qualname__}"
         if kind.__module__ in _WAITING:
             raise UnsupportedError(value, f"{what} ({_NO_WAITING})")
+        if kind is FunctionType:
+            raise UnsupportedError(value, f"{what} ({_NO_FUNCTIONS})")
         if not _is_own(kind):
             raise UnsupportedError(value, what)
         if self._by_name.get(_name_of(kind), kind) is not kind:

@@ -2,6 +2,7 @@
 
 import queue
 import threading  # noqa: TID251 - applications keep its locks in their objects
+from collections import defaultdict
 from datetime import datetime
 
 import pytest
@@ -134,3 +135,8 @@ class Orders(queue.PriorityQueue):
 def test_the_refusal_of_what_makes_threads_wait_names_a_replacement(kind):
     with pytest.raises(gong.NotEncodable, match="replace a queue with a deque"):
         Encoder(Classes(Setting), []).encode([kind()], ["it"])
+
+
+def test_the_refusal_of_a_lambda_as_a_default_factory_names_a_replacement():
+    with pytest.raises(gong.NotEncodable, match=r"it\.default_factory .* use a class"):
+        Encoder(Classes(Setting), []).encode([defaultdict(lambda: 0)], ["it"])
