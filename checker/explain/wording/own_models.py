@@ -44,7 +44,7 @@ def _(found: findings.Differs, timeline: Timeline) -> Words:
 @words_for.register
 def _(found: findings.FaultyWrites, timeline: Timeline) -> Words:
     step, (fault, *others) = timeline.step(found.culprit), found.faults
-    write = timeline.step(fault.write)
+    write = _writes(fault, timeline)
     summary = f"the result of {step} does not show the effect of {write}"
     anomaly = Anomaly.LOST_WRITE
     if fault.is_repeated:
@@ -64,11 +64,17 @@ def _(found: findings.FaultyWrites, timeline: Timeline) -> Words:
     return Words(anomaly, summary, sentences(difference, f"{right}.", also, unknown))
 
 
-def _supposed(fault: findings.Fault, timeline: Timeline) -> str:
+def _writes(fault: findings.Fault, timeline: Timeline) -> str:
+    """Name all writes of a rollback, because the first need not be one that the result depends on."""
     step = timeline.step(fault.write)
-    if fault.undone > 1:
-        others = "write" if fault.undone == 2 else f"{fault.undone - 1} writes"
-        return f"{step} and the next {others} had been undone"
+    if fault.undone <= 1:
+        return step
+    others = "write" if fault.undone == 2 else f"{fault.undone - 1} writes"
+    return f"{step} and the next {others}"
+
+
+def _supposed(fault: findings.Fault, timeline: Timeline) -> str:
+    step = _writes(fault, timeline)
     if fault.undone:
         return f"{step} had been undone"
     return f"{step} had {'taken effect twice' if fault.is_repeated else 'not taken effect'}"

@@ -26,12 +26,16 @@ def test_the_write_that_a_bug_has_hit_is_shown(kind, model, bug):
     assert hit in found.operations
 
 
-def explained(kind, *rows):
+def counterexample(kind, *rows):
     history = [
         operation(n, f, value, output, call=2 * n, return_=2 * n + 1)
         for n, (f, value, output) in enumerate(rows)
     ]
-    found = check(history, gong.model_of(kind)).counterexample
+    return check(history, gong.model_of(kind)).counterexample
+
+
+def explained(kind, *rows):
+    found = counterexample(kind, *rows)
     return found.anomaly, [step.operation for step in found.details.steps]
 
 
@@ -55,6 +59,13 @@ def test_a_repeated_write_and_several_lost_ones_are_named():
 def test_a_write_that_was_read_and_then_rolled_back_is_named():
     rows = [*ADDS, *counts(111, 11), ("add", ["a", 1000], None), *counts(1011)]
     assert explained(Stock, *rows) == (Anomaly.LOST_WRITE, [2, 4])
+
+
+@pytest.mark.medium
+def test_a_rollback_is_not_blamed_on_its_first_write_alone():
+    rows = [("add", ["b", 5], None), *ADDS, *counts(111, 0), ("count", "b", 0)]
+    headline = counterexample(Stock, *rows).details.headline
+    assert headline.endswith("does not show the effect of step 1 and the next 3 writes.")
 
 
 def test_no_write_is_blamed_for_a_result_that_none_explains():
