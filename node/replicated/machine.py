@@ -109,7 +109,7 @@ class ObjectMachine(SessionedStateMachine):
         self._skipped_slots = self._skipped_bytes = 0
         """How much log an outdated member has after `executed_upto`."""
         self.has_peer_snapshot = False
-        """Whether a snapshot has replaced the state while the member was behind."""
+        """Whether a recent snapshot has replaced the state while the member was behind."""
 
     @property
     def has_unchecked_calls(self) -> bool:
@@ -354,8 +354,13 @@ class ObjectMachine(SessionedStateMachine):
 
     def restore(self, state: State) -> None:
         """Replace the state with that of a snapshot."""
-        self.has_peer_snapshot |= self._state.releases.behind_at > 0
+        releases, offers = self._state.releases, self._state.offers
+        was_behind = releases.behind_at > 0
         super().restore(state)
+        # A snapshot without this member's announcement may be from the last stop of a peer that
+        # has been upgraded since. Only a newer one shows that the old release still runs.
+        is_recent = offers.is_joining or offers.release_of(offers.me) == releases.own
+        self.has_peer_snapshot |= was_behind and is_recent
         self._recorded_version = self._state.version
         self._captured_upto = state.slot
         self._skipped_slots = self._skipped_bytes = 0

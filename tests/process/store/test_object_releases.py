@@ -16,6 +16,7 @@ import gong
 from gong.harness.cluster.network.ports import free_ports
 from gong.node.errors import ConfigError
 from gong.node.replicated import Tls
+from gong.node.replicated.caller import Caller
 from gong.node.replicated.replay import PairFile
 from gong.node.runtime.persistence.disk import OsDisk
 from tests.support.node.certificates import issue
@@ -145,6 +146,36 @@ async def test_a_call_that_no_member_has_executed_does_not_block_the_new_release
             await group.start(me, shop(2), release=2)
         for member in group.values():
             assert await member.object.all() == [("a", 11)] * 2
+
+
+async def test_the_last_snapshot_of_an_upgraded_peer_does_not_begin_the_release(
+    tmp_path, monkeypatch
+):
+    async with open_group(shop(1), tmp_path, release=1) as group:
+        for member in group.values():
+            await member.object.all()
+        leader = await group.leader()
+        lagging, other = sorted(group.keys() - {leader})
+        await group.stop(lagging)
+        version = group[leader].version
+        await group[leader].object.order("a", 10)
+        status = group[leader]._host.replica.status
+        await group.stop(other)
+        async with trio.open_nursery() as calls:
+            calls.start_soon(group[leader].object.order, "cut off", 10)
+            await until(lambda: status().leader is None)
+            calls.cancel_scope.cancel()
+        await group.stop(leader)
+        # Until its announcement is in the log, the peer still seems to have release 1.
+        with monkeypatch.context() as patched:
+            patched.setattr(Caller, "announce", lambda _: None)
+            for me in (lagging, leader):
+                await group.start(me, shop(2), release=2)
+            await until(lambda: group[lagging]._host.state.version > version)
+            await trio.sleep(0.5)
+        await group.start(other, shop(2), release=2)
+        for member in group.values():
+            assert await member.object.all() == [("a", 11)]
 
 
 async def test_a_member_that_stops_before_it_has_caught_up_does_not_vouch_for_the_log(tmp_path):
