@@ -23,10 +23,10 @@ FOUND_BY = {
     "drop-by-majority": (1, NOT_DROPPED),
     "excuse-late-absence": (1, NOT_DROPPED),
     "ignore-back": (133, NOT_DROPPED),
-    "forward-in-flight-again": (153, AT_MOST_ONCE),
+    "forward-in-flight-again": (3, AT_MOST_ONCE),
     "never-ready": (5, ENDS),
     "outdated-keeps-log": (3, BOUNDED),
-    "use-stale-object": (35, "UnsupportedError in the code"),
+    "use-stale-object": (41, RIGHT_RELEASE),
     "advise-plain-rollback": (3, ENDS),
     "full-disk-rejects": (3, FORWARDS),
 }
