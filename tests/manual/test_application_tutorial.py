@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from tests.support.harness.fixes import mark_as_reliable
+from tests.support.harness.fixes import drop_faults_of_links, mark_as_reliable
 from tests.support.pages import ROOT, Step, blocks, follows, read
 
 PAGE = "applications/tutorial.md"
@@ -48,6 +48,7 @@ def test_the_tutorial_finds_and_fixes_a_double_charge(page):
     assert "Duplicate effect" in explanation
     page.pending[-1] = page.pending[-1][0], BRIEF
     page.follow(until="sed ")
+    drop_faults_of_links(page.folder / "runs/latest")
     mark_as_reliable(page.folder / "runs/latest")
     page.follow()
 

@@ -203,7 +203,8 @@ class Page:
             if attempt < _ATTEMPTS_MAX:
                 headline = re.search(r"(?m)^[A-Z]{3}.*|\Z", printed)[0]
                 report_extra_try(f"{why}: {ran}" + f" ({headline})" * bool(headline))
-                if is_run:
+                # With a shorter load than its run's, a replay would miss the later steps.
+                if is_run and (seconds or not line.startswith("gong replay")):
                     seconds = min(4 * (seconds or _SHORT_S), _LONG_S)
         pytest.fail(
             f"$ {ran}\nexited with status {status} and printed:\n{printed}\n"
