@@ -1,11 +1,14 @@
 """An arq worker that writes a report every minute. `unique` promises that only one worker does so."""
 
+import asyncio
 import os
 from datetime import UTC, datetime
 from typing import Any
 
 from arq import cron
 from arq.connections import RedisSettings
+
+asyncio.set_event_loop(asyncio.new_event_loop())  # arq 0.19 expects one to exist
 
 
 async def report(context: dict[str, Any]) -> None:
