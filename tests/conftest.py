@@ -42,6 +42,7 @@ settings.load_profile("gong")
 # Hypothesis would parse every module of gong for constants to try. That takes seconds in each worker, and
 # makes a test's examples depend on what other tests have imported. It has no setting for this.
 providers.is_local_module_file = lambda _: False
+providers.constants_from_imports = lambda _: providers.Constants()
 
 # pytest keeps many objects for each test, and with Python's default the collector would walk them again and again.
 gc.set_threshold(20_000)
