@@ -89,8 +89,11 @@ class FailureWatch:
         """Return the events of the reads, or None if there are none or a fault is in their way."""
         if self._client is None or not self._reads:
             return None
+        network = self._cluster.network
+        if isinstance(network, Proxies) and network.hinders_clients:
+            return None  # the read would count as the fault's effect, although no request met it
         scratch = Recorder(None, time.monotonic_ns, keep_events=True)
-        client, network = self._client.with_recorder(scratch), self._cluster.network
+        client = self._client.with_recorder(scratch)
         calls = network.calls if self._calls_services and isinstance(network, Proxies) else None
         async with closing_all([client]):
             with (

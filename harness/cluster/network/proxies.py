@@ -67,6 +67,11 @@ class Proxies(OnLoopback):
         """Return the part of `hits` that one kind of fault has caused."""
         return sum(link.affected[ability] for link in self._links.values())
 
+    @property
+    def hinders_clients(self) -> bool:
+        """Whether a link between the clients and a node is cut or slow."""
+        return any(CLIENTS in ends and not link.is_sound for ends, link in self._links.items())
+
     def way(self, source: int, target: int, port: int) -> str:
         """Return the address of this route's proxy. A node connects to itself directly."""
         if source == target:

@@ -131,6 +131,18 @@ def test_a_row_that_one_read_repeats_does_not_end_the_run(run):
     run(shop(client=Paging, settle_s=1), [], time_limit_s=10).assert_passed()
 
 
+class Auditing(Shop):
+    def charges(self):
+        self.audit.get("/")
+        return super().charges()
+
+
+def test_gongs_own_reads_during_the_load_are_no_effect_of_a_fault(run):
+    stack = shop(audit=gong.Service([*SHOP, "api"], port=True), client=Auditing, settle_s=1)
+    finished = run(stack, ["slow:clients-audit"], time_limit_s=30)
+    assert finished.result["faults_without_effect"] == ["slow:clients-audit"]
+
+
 def test_an_effect_is_lost_only_after_the_stated_time(run):
     finished = run(shop(env={"BUG": "lost"}, settle_s=20), ["kill:worker@log:working on 9$"])
     assert "Lost effect: order 9 was acknowledged" in str(finished)

@@ -42,6 +42,10 @@ def connect():
 
 
 class Api(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+
     def do_POST(self):
         order = int(self.path.rpartition("/")[2])
         if order < LIMIT:
