@@ -1,6 +1,6 @@
 """An arq worker that writes a report every minute. `unique` promises that only one worker does so."""
 
-import asyncio
+import asyncio  # noqa: TID251 - arq runs on it
 import os
 from datetime import UTC, datetime
 from typing import Any
