@@ -20,8 +20,8 @@ def output_of(process: int) -> Path | None:
 
 def written_by(process: int) -> Iterator[Path]:
     """Yield the files that the process has open for writing."""
-    with suppress(OSError):  # the process has exited
-        for place in Path(f"/proc/{process}/fd").iterdir():
+    for place in Path(f"/proc/{process}/fd").glob("*"):
+        with suppress(OSError):  # the process has closed this descriptor
             target = str(place.readlink())
             if not target.startswith("/") or target.startswith(_OF_THE_SYSTEM):
                 continue
