@@ -3,7 +3,8 @@
 The checks of a run, the report and `gong stats` read this, and none interprets names. Start with
 `timeline`, and then `figures`, which computes all rates and latencies. `availability` decides when
 requests went unserved.
-`bands`, `foreign_faults`, `declared` and `faults` read the annotations.
+`bands`, `foreign_faults`, `declared` and `faults` read the annotations, and `earlier_runs` makes up
+for those that earlier releases did not record.
 `access` says which operations are reads.
 `client_errors` groups the errors with which operations have ended.
 """

@@ -1,8 +1,8 @@
 """What a fault in a history declares about itself, or else what its name implies.
 
 A fault records some of its traits under `declares` when it starts. The histories of other tools and
-of gong's earlier versions have only names, and so have the marks of a test. This module is the only
-place that draws conclusions from those names.
+the marks of a test have only names. This module is the only place that draws conclusions from those
+names, which it does for each trait that a fault has not recorded.
 """
 
 from collections.abc import Mapping
@@ -39,23 +39,19 @@ class Declared(NamedTuple):
 
 def declared_by(name: str, value: Mapping[str, Any]) -> Declared:
     """Return the traits of a fault, given its name and the value of the annotation of its start."""
+    declares = given if isinstance(given := value.get("declares"), Mapping) else {}
+    family = declares.get("family")
     kind, has_event, _ = name.partition("@")
-    if isinstance(declares := value.get("declares"), Mapping):
-        family = declares.get("family")
-        return Declared(
-            family=family if isinstance(family, str) and family in FAMILIES else "",
-            is_confined=bool(declares.get("is_confined")),
-            tests_failover=bool(declares.get("tests_failover", True)),
-            excuses_crashes=bool(declares.get("excuses_crashes")),
-            stops_gradually=bool(declares.get("stops_gradually", kind in _GRADUAL_STOPS)),
-        )
     is_partition = kind.startswith("partition") and isinstance(value.get("cut"), list)
+    implied = {
+        "is_confined": kind in _CONFINED or is_partition,
+        "tests_failover": name not in _WITHOUT_FAILOVER and not has_event,
+        "excuses_crashes": name in _EXCUSING_CRASHES,
+        "stops_gradually": kind in _GRADUAL_STOPS,
+    }
     return Declared(
-        family="",
-        is_confined=kind in _CONFINED or is_partition,
-        tests_failover=name not in _WITHOUT_FAILOVER and not has_event,
-        excuses_crashes=name in _EXCUSING_CRASHES,
-        stops_gradually=kind in _GRADUAL_STOPS,
+        family=family if isinstance(family, str) and family in FAMILIES else "",
+        **{trait: bool(declares.get(trait, default)) for trait, default in implied.items()},
     )
 
 

@@ -15,8 +15,8 @@ from msgspec.structs import asdict, replace
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.timeline.bands import CLUSTER, Band, Faults, node_number, read_run
 from gong.harness.timeline.declared import Declared, declared_by, family_of, is_crash, is_pause
+from gong.harness.timeline.earlier_runs import has_ids
 from gong.harness.timeline.foreign_faults import read_faults
-from gong.harness.timeline.load import LOAD_ENDS
 from gong.history import Event, History, Invocation
 
 CLIENTS: Final = "clients"
@@ -79,7 +79,7 @@ class Fault:
     event: str = ""
     """A description of the event that the fault waited for."""
     brief_event: str = ""
-    """If `event` names a call, the same without that name. 0.7.0 and earlier did not record it."""
+    """If `event` names a call, the same without that name, if the history has that."""
     action: str = ""
     """What the fault did to a call between services, if its name does not say."""
     cut: tuple[tuple[str, str], ...] | None = None
@@ -152,14 +152,9 @@ def annotations_of(history: History) -> Faults:
     """Return what the annotations of a history say."""
     pairs = history.header.get(PAIRS)
     annotations = [*timed_annotations(history)]
-    if "nemesis" in history.header and not pairs and any(map(_implies_ids, annotations)):
+    if "nemesis" in history.header and not pairs and has_ids(annotations):
         return read_run(annotations)
     return read_faults(annotations, pairs if isinstance(pairs, Mapping) else None)
-
-
-def _implies_ids(event: Event) -> bool:
-    """Return whether an annotation shows that each fault of its run has an ID, unlike in early runs."""
-    return event.f == LOAD_ENDS or (isinstance(event.value, Mapping) and "declares" in event.value)
 
 
 def faults_of(history: History) -> list[Fault]:

@@ -15,6 +15,7 @@ from operator import not_, sub
 from typing import Final
 
 from gong.harness.timeline.availability import Availability, Service
+from gong.harness.timeline.earlier_runs import unrecorded_load
 from gong.harness.timeline.load import Load, load_of
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Outcome
@@ -67,8 +68,8 @@ class Figures:
     @cached_property
     def load(self) -> Load:
         """The period of the load."""
-        timeline = self.timeline
-        return load_of(timeline.history, timeline.timings, time_limit_s=self._time_limit_s)
+        history, timings = self.timeline.history, self.timeline.timings
+        return unrecorded_load(history, timings, self._time_limit_s) or load_of(history, timings)
 
     @cached_property
     def overall(self) -> Performance:

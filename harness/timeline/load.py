@@ -1,6 +1,5 @@
 """Find the period in which clients sent the load. Healing and the final reads come after it."""
 
-from bisect import bisect_left
 from typing import Final, NamedTuple, Self
 
 from gong.history import History
@@ -32,17 +31,9 @@ class Load(NamedTuple):
         return (self.end - self.start) / NS_PER_S
 
 
-def load_of(history: History, timings: Timings, *, time_limit_s: float | None = None) -> Load:
-    """Return the period of a history's load. `time_limit_s` is that of its run, if it is known."""
-    if not timings.calls:
+def load_of(history: History, timings: Timings) -> Load:
+    """Return the period of a history's load."""
+    ends = [e.time for e in history.annotations if e.f == LOAD_ENDS and e.time is not None]
+    if not (timings.calls and ends):
         return Load.of_all(timings)
-    start = timings.calls[0]
-    last = {event.f: event.time for event in history.annotations if event.time is not None}
-    if LOAD_ENDS in last:
-        return Load(start, max(start, last[LOAD_ENDS]), is_of_run=True)
-    if "heal" in last and time_limit_s is not None and timings.ok_returns:
-        # Runs up to version 0.5.0 did not record the end. The limit counts from the first success.
-        last_request = timings.calls[max(bisect_left(timings.calls, last["heal"]) - 1, 0)]
-        limit = min(timings.ok_returns[0] + time_limit_s * NS_PER_S, last["heal"])
-        return Load(start, max(limit, last_request), is_of_run=True)
-    return Load.of_all(timings)
+    return Load(timings.calls[0], max(timings.calls[0], ends[-1]), is_of_run=True)
