@@ -60,7 +60,8 @@ def _quotes(logs: Path, judged: Mapping[str, Any]) -> dict[str, str]:
     if found and "quotes" in found[0] and found[0]["kind"] != "broken assertion":
         deciding = [each for each in reversed(found) if each["kind"] == found[0]["kind"]]
         return {log: words for each in deciding for log, words in each.get("quotes", {}).items()}
-    # Earlier versions stored no quotes, and a node may have logged the message of its assertion.
+    # Without quotes, the reason may have lines of the logs that it names. A node may also have
+    # logged the message of its assertion.
     reason = str(judged.get("reason") or "")
     return {log.name: reason for log in logs.glob("*.log") if log.stem in reason}
 

@@ -108,7 +108,7 @@ class Step(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown
 
 
 class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One crash at a crash point, as `cluster.store_crashes` and earlier versions store it."""
+    """One crash at a crash point, as `cluster.store_crashes` stores it."""
 
     point: str
     how: Literal["kill", "power cut"]
@@ -126,7 +126,7 @@ class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
 
 
 class CallFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One fault at a call, as `cluster.store_call` and earlier versions store it."""
+    """One fault at a call, as `cluster.store_call` stores it."""
 
     action: Action
     call: str

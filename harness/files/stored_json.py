@@ -1,6 +1,7 @@
 """Read the small files of runs and suites within fixed limits, because they may be damaged."""
 
 import stat
+from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
@@ -13,6 +14,11 @@ MEGABYTES_MAX: Final = 64
 DELIMITERS_MAX: Final = 3_000_000
 """A decoded value can need 30 times the memory of its text, so a limit on bytes is not enough."""
 _PROBLEM_MAX: Final = 300
+
+
+def checksum_of(value: object) -> str:
+    """Return a checksum that the layout of the JSON and the order of its keys do not change."""
+    return sha256(msgspec.json.encode(value, order="sorted")).hexdigest()[:16]
 
 
 def read_json[T](path: Path, kind: type[T], *, expected: str) -> T:

@@ -1,14 +1,19 @@
-"""Read a run's `result.json` and `run.json` as today's gong would have written them.
+"""Read a run's `run.json`, `plan.json` and `result.json` as today's gong would have written them.
 
 This module knows how each earlier release differed, so that other code knows one format. It rewrites
 no file. A value of the wrong type is left as it is, for the caller's validation to report.
+
+Two upgrades need more than these files. `timeline.earlier_runs` reads a history's annotations, and
+`faults.strategies.old_plans` needs the test's faults.
 """
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
-from gong.harness.files.stored_json import read_json
+from gong.harness.errors import InputError
+from gong.harness.files.stored_json import checksum_of, read_json
 
 Json = dict[str, Any]
 
@@ -18,6 +23,7 @@ _NAMED_FAILURES: Final = frozenset(
     {"stuck", "log pattern", "dead thread", "broken assertion", "unavailable", "no progress"}
 )
 """Up to 0.3.0, the reason for a failure began with one of these, unless a server had exited."""
+_OF_A_COMMAND: Final = "failed command "
 
 
 def read_description(run: Path, *, expected: str = EXPECTED) -> Json:
@@ -28,9 +34,44 @@ def read_description(run: Path, *, expected: str = EXPECTED) -> Json:
     return stored
 
 
+def read_plan(run: Path) -> Json:
+    """Return the `faults` of a run, and their `checksum` before any edit. Raises InputError."""
+    stored = read_json(run / "plan.json", Json, expected=EXPECTED)
+    if "checksum" not in stored:
+        stored["checksum"] = "" if _was_edited(run, stored) else checksum_of(stored.get("faults"))
+    return stored
+
+
+def _was_edited(run: Path, plan: Json) -> bool:
+    """Up to 0.3.0, a plan had no checksum. Only a run in virtual time has a copy of its plan."""
+    inputs = run / "virtual-time" / "inputs.json"
+    if not inputs.exists() or inputs.with_name("changes.json").exists():  # shrinking has changed it
+        return False
+    first = read_json(inputs, Json, expected=EXPECTED)
+    return _seeds(_items(plan, "faults", dict)) != _seeds(_items(first, "plan", dict))
+
+
+def _seeds(faults: list[Json]) -> list[str]:
+    return sorted(str(each.get("seed", 0)) for each in faults)
+
+
 def read_result(run: Path, *, expected: str = EXPECTED) -> Json:
     """Return the result of a run. Raises InputError."""
-    return upgraded_result(read_json(run / "result.json", Json, expected=expected))
+    result = upgraded_result(read_json(run / "result.json", Json, expected=expected))
+    if result.get("reached") is None:
+        with suppress(InputError):  # a result needs no plan, and a replay reports a damaged one
+            if points := sorted({*_stored_points(read_plan(run))}):
+                result["reached"] = points
+    return result
+
+
+def _stored_points(plan: Json) -> Iterator[str]:
+    """Up to 0.3.0, only the plan showed which crash points and calls a run had reached."""
+    for fault in _items(plan, "faults", dict):
+        for crash in _items(fault, "crashes", dict):
+            yield f"the crash point {crash.get('point')}"
+        if isinstance(call := fault.get("call"), dict):
+            yield f"the call {call.get('call')}"
 
 
 def upgraded_result(stored: Mapping[str, Any]) -> Json:
@@ -48,7 +89,16 @@ def upgraded_result(stored: Mapping[str, Any]) -> Json:
             result[name] = [upgraded(each) if isinstance(each, dict) else each for each in items]
     if isinstance(choices := result.get("choices"), dict):
         result["choices"] = {name: made for name, made in choices.items() if not _is_turn(name)}
+    found = result.get("counterexample")
+    if isinstance(found, Mapping) and (checks := checks_behind(str(found.get("anomaly")))):
+        result.setdefault("checks", dict.fromkeys(checks, "failed"))
     return result
+
+
+def checks_behind(anomaly: str) -> tuple[str, ...]:
+    """Return the checks that an anomaly shows to have failed. Up to 0.5.0, none were stored."""
+    is_command = anomaly.startswith(_OF_A_COMMAND)
+    return (f"the command {anomaly.removeprefix(_OF_A_COMMAND)}",) if is_command else ()
 
 
 def _outcome(stored: Mapping[str, Any]) -> str:

@@ -280,7 +280,7 @@ def _explanation(evidence: Mapping[str, Any]) -> tuple[str, tuple[str, ...], str
     """Return the first line of an explanation, its steps and its reason.
 
     Stored results have the first line and the reason only in the text, around the lines of the
-    steps. Older results have no steps.
+    steps. A result need not have steps.
     """
     text, listed = evidence.get("explanation"), evidence.get("steps")
     listed = listed if isinstance(listed, list) else []

@@ -14,7 +14,6 @@ from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
-from gong.harness.files.upgrade import upgraded_result
 from gong.harness.formatting.plurals import count_of
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
@@ -489,8 +488,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
 
     @classmethod
     def of(cls, stored: Mapping[str, Any]) -> Self:
-        """Read the JSON form of any version. Raises msgspec.ValidationError."""
-        stored = upgraded_result(stored)
+        """Undo `as_json`. Raises msgspec.ValidationError."""
+        stored = dict(stored)
         if "replay_command" in stored:
             stored["replay"] = stored.pop("replay_command")
             stored.pop("digest", None)

@@ -17,7 +17,7 @@ from gong.harness.faults.drills.storm import KINDS as STORM_KINDS
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
 from gong.harness.planning.memory import Assignment, Experience
 from gong.harness.planning.options import OPTIONS, partial_options
-from gong.harness.run.checks.evidence import FINAL_READS, operation_check
+from gong.harness.run.checks.evidence import FINAL_READS
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import Branch, Changes, first_response, read_changes
@@ -40,7 +40,6 @@ _LATE_S: Final = 0.05
 """The times of a fault in the result and in the history may differ by this much."""
 _OF_ONE_RUN: Final = frozenset({"seed", "time_limit_s", "clients", "keys", "rate", "overlap"})
 """A search chooses these options for each run, to suit its faults."""
-_OF_A_COMMAND: Final = "failed command "
 
 
 class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -93,15 +92,12 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     def missing_checks(self, result: RunResult) -> list[str]:
         """Return the checks that a run would have needed in order to fail in the same way."""
-        checks = [*self.checks]
-        if not checks and self.anomaly.startswith(_OF_A_COMMAND):  # 0.5.0 stored no checks
-            checks.append(operation_check(self.anomaly.removeprefix(_OF_A_COMMAND)))
         # A note of the same kind says that the check was excused, or could not decide.
         for found in result.findings:
             is_same = found.kind == self.anomaly and found.subject in {self.subject, ""}
             if is_same and found.level == "note":
                 return [f'the check for "{self.anomaly}"']
-        return [each for each in checks if result.checks.get(each) != "passed"]
+        return [each for each in self.checks if result.checks.get(each) != "passed"]
 
     def is_shown_by(self, result: RunResult) -> bool:
         """Return whether a run has failed in the same way. A lost write must be proved lost again."""
@@ -234,9 +230,6 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
             seen_s = changes.load_s  # this much load has sufficed
     on_leader = [(time_s, each) for time_s, each in covered if each.hit_leader]
     points = [s.at.point for entry in steps for s in entry.steps or () if s.at and s.at.point]
-    reached = reached_by(result)
-    if result.reached is None:  # earlier versions stored only the points that they had reached
-        reached |= {point.place for step in steps for point in step.points}
     return Scenario(
         anomaly=result.anomaly or "",
         subject=result.subject,
@@ -244,7 +237,7 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
         options=options,
         seen_s=seen_s,
         steps=tuple(step.fixed() for step in steps),
-        unreached=tuple(sorted({*_goals(steps)} - reached)),
+        unreached=tuple(sorted({*_goals(steps)} - reached_by(result))),
         on_leader=tuple(step.seed for step in steps if _has_caused(step, on_leader, result)),
         failovers=tuple(
             kind

@@ -18,6 +18,7 @@ from msgspec.structs import asdict, replace
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Moment
 from gong.harness.files.stored_json import read_json
+from gong.harness.files.upgrade import checks_behind
 from gong.harness.planning.options import (
     OPTIONS,
     RUNS,
@@ -70,7 +71,8 @@ def read_failures(folder: Path) -> dict[Path, StoredFailure]:
     found = {}
     for path in sorted(folder.glob("[!.]*.json")):
         failure = read_json(path, StoredFailure, expected="a failure as a search stores it")
-        failure = replace(failure, options=dict(partial_options(failure.options)))
+        checks = failure.checks or checks_behind(failure.anomaly)
+        failure = replace(failure, options=dict(partial_options(failure.options)), checks=checks)
         with as_input_error(InputError, where=str(path)):
             if others := sorted(failure.options.keys() & _NOT_STORED - {"virtual_time"}):
                 raise InputError(f"a failure cannot set {others[0]}; give that to the search")

@@ -24,7 +24,6 @@ import shutil
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
-from hashlib import sha256
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any, Final
@@ -33,8 +32,8 @@ import msgspec
 
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Plan
-from gong.harness.files.stored_json import converted, read_json
-from gong.harness.files.upgrade import EXPECTED, read_description, read_result
+from gong.harness.files.stored_json import checksum_of, converted
+from gong.harness.files.upgrade import EXPECTED, read_description, read_plan, read_result
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.relocation import Relocation, relocation_for
@@ -54,10 +53,6 @@ class _StoredPlan(msgspec.Struct):
     faults: Plan
 
 
-class _StoredInputs(msgspec.Struct):
-    plan: Plan
-
-
 def stored_options(stored: Mapping[str, object], path: Path) -> RunOptions:
     """Return the options that this file of a run has. Raises InputError."""
     try:
@@ -68,10 +63,6 @@ def stored_options(stored: Mapping[str, object], path: Path) -> RunOptions:
 
 def _encoded(content: Mapping[str, Any]) -> bytes:
     return msgspec.json.format(msgspec.json.encode(content, enc_hook=str), indent=2) + b"\n"
-
-
-def _checksum(faults: object) -> str:
-    return sha256(msgspec.json.encode(faults, order="sorted")).hexdigest()[:16]
 
 
 def _name_of(options: RunOptions) -> str:
@@ -143,25 +134,21 @@ class RunDirectory:
 
     def write_plan(self, plan: Plan) -> None:
         """Store the plan of faults."""
-        self._write("plan.json", {"faults": plan, "checksum": _checksum(msgspec.to_builtins(plan))})
+        checksum = checksum_of(msgspec.to_builtins(plan))
+        self._write("plan.json", {"faults": plan, "checksum": checksum})
 
     def read_plan(self) -> Plan | None:
-        """Return the stored plan, or None if the run is older than plans. Raises InputError."""
-        if not (self.path / "plan.json").exists():
+        """Return the stored plan, or None if the run has none. Raises InputError."""
+        if not (path := self.path / "plan.json").exists():
             return None
-        return self._read("plan.json", _StoredPlan).faults
+        return converted(read_plan(self.path), _StoredPlan, path=path, expected=EXPECTED).faults
 
     def has_edited_plan(self) -> bool:
         """Return whether the plan of a run in virtual time has been edited. Raises InputError."""
-        if (plan := self.read_plan()) is None or not self.virtual_inputs.exists():
+        if self.read_plan() is None or not self.virtual_inputs.exists():
             return False
-        stored = self._read("plan.json", dict[str, Any])
-        if "checksum" in stored:
-            return bool(stored["checksum"] != _checksum(stored["faults"]))
-        if self.virtual_inputs.with_name("changes.json").exists():
-            return False  # earlier versions stored no checksum, and shrinking has changed this plan
-        first = self._read(str(self.virtual_inputs.relative_to(self.path)), _StoredInputs).plan
-        return sorted(each.seed for each in plan) != sorted(each.seed for each in first)
+        stored = read_plan(self.path)
+        return bool(stored["checksum"] != checksum_of(stored["faults"]))
 
     def relocation(self) -> Relocation:
         """Return the run's working directory, and where its test is now. Raises InputError."""
@@ -208,9 +195,6 @@ class RunDirectory:
 
     def _write(self, name: str, content: Mapping[str, Any]) -> None:
         (self.path / name).write_bytes(_encoded(content))
-
-    def _read[Stored](self, name: str, kind: type[Stored]) -> Stored:
-        return read_json(self.path / name, kind, expected=EXPECTED)
 
     @staticmethod
     def _description(options: RunOptions, model: str, started: datetime) -> dict[str, Any]:

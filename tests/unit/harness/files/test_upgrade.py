@@ -4,7 +4,12 @@ import json
 
 import pytest
 
+from gong.harness.faults.plan import CallFault, Crash, PlannedFault
 from gong.harness.files.upgrade import read_description, upgraded_result
+from gong.harness.run.checks.evidence import operation_check
+from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.search.stored import read_failures
 from tests.support.harness.ended_runs import STALE, judged
 
 OLD_ANOMALY = {
@@ -84,3 +89,51 @@ def test_a_value_of_the_wrong_type_is_left_to_the_caller(name, value):
 def test_disks_followed_posix_before_that_was_an_option(tmp_path, options, model):
     (tmp_path / "run.json").write_text(json.dumps({"options": options}))
     assert read_description(tmp_path)["options"]["disk_model"] == model
+
+
+@pytest.mark.parametrize(("reason", "kind"), [("stuck: n1", "stuck"), ("n1: x", "server exited")])
+def test_a_result_without_findings_still_has_its_kind(reason, kind):
+    assert RunResult.of(upgraded_result({"outcome": "failed", "reason": reason})).anomaly == kind
+
+
+def test_a_failed_command_names_its_check_in_a_result_and_in_a_failure_file(tmp_path):
+    anomaly, check = "failed command main/finally_sum", operation_check("main/finally_sum")
+    result = upgraded_result({"outcome": "failed", "counterexample": {"anomaly": anomaly}})
+    assert result["checks"] == {check: "failed"}
+    stored = {"version": 1, "test": "shop", "anomaly": anomaly, "options": {}, "steps": []}
+    (tmp_path / "failure.json").write_text(json.dumps(stored))
+    assert [each.checks for each in read_failures(tmp_path).values()] == [(check,)]
+
+
+@pytest.mark.parametrize("listed", [{}, {"reached": []}])
+def test_the_points_of_a_plan_were_reached_unless_the_result_has_a_list(tmp_path, listed):
+    run, times = RunDirectory(tmp_path), {"start_s": 1, "length_s": 1}
+    call = CallFault(action="lose-response", call="api → db: COMMIT", at="response")
+    crash = Crash(point="after fsync wal", how="kill")
+    run.write_plan(
+        (
+            PlannedFault(kind="crash-points", crashes=(crash,), **times),
+            PlannedFault(kind="calls", call=call, **times),
+        )
+    )
+    (tmp_path / "result.json").write_text(json.dumps({"outcome": "passed", **listed}))
+    assert run.read_result().reached == ([] if listed else [call.place, crash.place])
+    (tmp_path / "plan.json").write_text("{")
+    assert run.read_result().outcome == "passed"
+
+
+@pytest.mark.parametrize(
+    ("seeds", "is_shrunk", "is_edited"),
+    [([2, 1], False, False), ([1], False, True), ([1], True, False)],
+)
+def test_a_plan_without_a_checksum_is_compared_with_its_copy(tmp_path, seeds, is_shrunk, is_edited):
+    def faults(seeds):
+        return [{"kind": "kill", "start_s": 1, "length_s": 1, "seed": seed} for seed in seeds]
+
+    run = RunDirectory(tmp_path)
+    run.virtual_inputs.parent.mkdir()
+    run.virtual_inputs.write_text(json.dumps({"plan": faults([1, 2])}))
+    (tmp_path / "plan.json").write_text(json.dumps({"faults": faults(seeds)}))
+    if is_shrunk:
+        run.virtual_inputs.with_name("changes.json").write_text("{}")
+    assert run.has_edited_plan() == is_edited

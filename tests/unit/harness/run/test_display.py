@@ -18,6 +18,7 @@ from gong.history import load
 from tests.support.harness.prepared import summary_of
 
 RESULT: dict[str, Any] = {
+    "outcome": "passed",
     "verdict": "linearizable",
     "run": "runs/kv-1",
     "operations": 12_345,
@@ -118,11 +119,11 @@ def test_a_count_of_one_is_singular() -> None:
 
 def test_a_summary_gives_the_reason_and_the_counterexample() -> None:
     undecided = summary_of(
-        RESULT | {"verdict": "undecided", "reason": "too quiet: no get succeeded"}
+        RESULT | {"outcome": "undecided", "verdict": "undecided", "reason": "too quiet: no get succeeded"}
     )
     assert undecided.startswith("UNDECIDED: too quiet: no get succeeded\n")
     violated = summary_of(
-        RESULT | {"verdict": "not-linearizable", "counterexample": {"explanation": "BECAUSE"}}
+        RESULT | {"outcome": "failed", "verdict": "not-linearizable", "counterexample": {"explanation": "BECAUSE"}}
     )
     assert violated.startswith("NOT LINEARIZABLE\n")
     assert "BECAUSE" in violated
@@ -132,7 +133,7 @@ def test_the_headline_names_only_the_violated_level() -> None:
     history = load(io.BytesIO(b"r(1,0,0,0)\nw(2,5,0,0)\nr(2,0,1,1)\nw(1,5,1,1)\n"))  # write skew
     levels = "read-committed,serializable"
     verdict = check(history, find_model("txn-rw-register"), consistency=levels)
-    result = as_json(verdict) | {"consistency": levels}
+    result = as_json(verdict) | {"outcome": "failed", "consistency": levels}
     assert headline(RunResult.of(result)) == "NOT SERIALIZABLE"
     assert read_verdict(result, "txn-rw-register").word == "Not serializable"
 

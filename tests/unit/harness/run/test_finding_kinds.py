@@ -33,11 +33,6 @@ def test_a_failure_keeps_its_kind_and_subject_if_it_is_reworded(tmp_path, seen, 
     assert (result.anomaly, result.subject) == (kind, subject)
 
 
-@pytest.mark.parametrize(("reason", "kind"), [("stuck: n1", "stuck"), ("n1: x", "server exited")])
-def test_a_result_without_findings_still_has_its_kind(reason, kind):
-    assert RunResult.of({"outcome": "failed", "reason": reason}).anomaly == kind
-
-
 def test_the_manual_lists_every_kind():
     page = (ROOT / "docs/running/json.md").read_text()
     assert [kind for kind in FindingKind if f"`{kind}`" not in page] == []

@@ -246,7 +246,8 @@ def test_requests_that_show_progress_are_not_removed(tmp_path, kind, count):
     requests = [Sent(0, n, 0.5 + n, "wrote") for n in range(3)]
     (run.path / "virtual-time/requests.json").write_bytes(msgspec.json.encode(requests))
     times = [{"kind": "kill", "planned_s": 1.0, "start_s": 1.25, "end_s": 9}]
-    result = RunResult.of({"outcome": "failed", "reason": f"{kind}: …", "fault_times": times})
+    found = [{"level": "failure", "kind": kind}]
+    result = RunResult.of({"outcome": "failed", "findings": found, "fault_times": times})
     parts = read_parts(run.path, result)
     assert len(parts.evidence) == count
     assert [each.start_s for each in parts.faults] == [1.25]
