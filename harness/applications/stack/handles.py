@@ -16,13 +16,10 @@ from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from http.cookiejar import CookieJar, DefaultCookiePolicy
 from io import IOBase
-from mimetypes import guess_type
 from string import punctuation
 from typing import Any, Final
 from urllib.parse import quote, urlencode
 from urllib.request import Request
-
-from xxhash import xxh3_128_hexdigest
 
 from gong.harness.adapters import Node, NotExecuted
 from gong.harness.applications.stack.overdue import OverdueRequests
@@ -285,21 +282,15 @@ def _encoded(
 def _multipart(
     data: object, files: Mapping[str, tuple[str, bytes]]
 ) -> tuple[bytes, dict[str, str]]:
-    """Return a form with files; see RFC 7578."""
+    """Return a form with files, and the header that describes it."""
+    from urllib3 import encode_multipart_formdata  # noqa: PLC0415 - few tests upload a file
+
     if not isinstance(data, Mapping):
         raise TypeError("with files=, data= must be a dictionary")
-    parts = [
-        f'name="{quote(name, "[]")}"\r\n\r\n'.encode() + _as_bytes(value)
-        for name, value in _pairs(data)
-    ]
-    for name, (file, contents) in files.items():
-        kind = guess_type(file)[0] or "application/octet-stream"
-        head = f'name="{quote(name, "[]")}"; filename="{quote(file, " ")}"\r\nContent-Type: {kind}'
-        parts.append(f"{head}\r\n\r\n".encode() + _as_bytes(contents))
-    boundary = xxh3_128_hexdigest(b"".join(parts))
-    start = f"--{boundary}\r\nContent-Disposition: form-data; ".encode()
-    body = b"".join(start + part + b"\r\n" for part in parts) + f"--{boundary}--\r\n".encode()
-    return body, {"Content-Type": f"multipart/form-data; boundary={boundary}"}
+    fields = [(name, _as_bytes(value)) for name, value in _pairs(data)]
+    uploads = [(name, (file, _as_bytes(contents))) for name, (file, contents) in files.items()]
+    body, kind = encode_multipart_formdata([*fields, *uploads])
+    return body, {"Content-Type": kind}
 
 
 def _quoted(response: HttpResponse) -> str:

@@ -56,6 +56,12 @@ def test_a_form_with_files_can_be_parsed():
     assert parts == [(None, b"1"), (None, b"2"), ("a.png", b"\0\r\n--")]
 
 
+def test_a_form_sends_its_names_as_a_browser_does():
+    body, _ = _multipart({"user:id": 1}, {"cv": ('résumé "2".pdf', b"")})
+    assert b'name="user:id"' in body
+    assert 'filename="résumé %222%22.pdf"'.encode() in body
+
+
 def test_an_amqp_call_can_be_read_if_its_request_is_cut_off_or_absent():
     (reader := Reader()).read(b"AMQP\0\0\x09\1", b"")
     request = b"\1\0\1\0\0\0\x0f\0\x3c\0\x28\0\0\0\6orders\0\xce"
