@@ -119,11 +119,17 @@ def test_a_count_of_one_is_singular() -> None:
 
 def test_a_summary_gives_the_reason_and_the_counterexample() -> None:
     undecided = summary_of(
-        RESULT | {"outcome": "undecided", "verdict": "undecided", "reason": "too quiet: no get succeeded"}
+        RESULT
+        | {"outcome": "undecided", "verdict": "undecided", "reason": "too quiet: no get succeeded"}
     )
     assert undecided.startswith("UNDECIDED: too quiet: no get succeeded\n")
     violated = summary_of(
-        RESULT | {"outcome": "failed", "verdict": "not-linearizable", "counterexample": {"explanation": "BECAUSE"}}
+        RESULT
+        | {
+            "outcome": "failed",
+            "verdict": "not-linearizable",
+            "counterexample": {"explanation": "BECAUSE"},
+        }
     )
     assert violated.startswith("NOT LINEARIZABLE\n")
     assert "BECAUSE" in violated
