@@ -103,6 +103,7 @@ def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool 
         name=name,
         variant_of=kind.variant_of or base,
         in_all=in_all,
+        nodes_min=1 if kind.acts_on_links else kind.nodes_min,  # the clients may be at one end
         placement=tuple(each for each in kind.placement if each is not Placement.EVERY_SWARM),
         among=tuple(node for node in nodes if node != CLIENTS),
         links=tuple(links) if kind.acts_on_links else (),

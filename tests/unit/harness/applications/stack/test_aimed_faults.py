@@ -36,6 +36,12 @@ def test_all_is_the_default_and_has_every_role_and_link():
     assert (run.options.network, run.faults_skipped) == ("proxies", {})
 
 
+def test_a_single_service_gets_the_faults_of_its_clients_link():
+    stack = gong.Stack(api=gong.Service("python api.py {port}"))
+    run = prepare({"seed": 1}, test=gong.Test(stack))
+    assert {"partition:clients-api", "slow:clients-api"} <= {fault.kind for fault in run.plan}
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("given", [{"faults": ("swarm",)}, {"vary": True}])
 def test_swarms_and_varied_runs_reach_every_role(given):
