@@ -166,6 +166,12 @@ class PlannedFault(Step, frozen=True, kw_only=True, omit_defaults=False):
     """These three are what a fault has stored for itself. See `strategies.old_plans`."""
 
     @property
+    def choices(self) -> dict[str, Any]:
+        """The fields that the run has filled in, and that a replay keeps."""
+        names = ("steps", "crashes", "event", "call")
+        return {name: value for name in names if (value := getattr(self, name))}
+
+    @property
     def points(self) -> tuple[Moment | Crash | CallFault, ...]:
         """The crash points and calls that the fault has chosen, which a replay must reach."""
         chosen = [s.at for s in self.steps or () if s.at and s.at.holds_node and s.at.point]

@@ -21,6 +21,7 @@ _OUTPUTS: Final = ("history.jsonl", "messages.jsonl", "logs/*.log")
 _NAMES_MAX: Final = 5
 _BLOCK_BYTES: Final = 1 << 20
 _NOT_INPUTS: Final = ("/proc/", "/sys/", str(MOUNT_POINT))
+_VERSION: Final = "the version of gong"
 _ADDRESS: Final = re.compile(rb"\b0x[0-9a-f]{7,12}\b")
 
 
@@ -89,7 +90,7 @@ def fingerprint_of(
             name: xxh3_64_hexdigest(os.fsencode(text))[:3] for name, text in variables.items()
         },
         machine={
-            "the version of gong": version("gong"),
+            _VERSION: version("gong"),
             "the kernel": platform.release(),
             "the processor": _processor(),
             "the user": str(os.geteuid()),
@@ -105,6 +106,11 @@ def with_paths(fingerprint: Fingerprint, moved: Callable[[str], str]) -> Fingerp
         files={moved(name): each for name, each in fingerprint.files.items()},
         directories={moved(name): each for name, each in fingerprint.directories.items()},
     )
+
+
+def is_of_another_release(earlier: Fingerprint) -> bool:
+    """Return whether another version of gong has made a stored run."""
+    return earlier.machine.get(_VERSION) != version("gong")
 
 
 def has_code_changed(earlier: Fingerprint) -> bool:

@@ -22,6 +22,7 @@ from gong.harness.virtual import listings, supervisor
 from gong.harness.virtual.fingerprint import (
     Fingerprint,
     has_code_changed,
+    is_of_another_release,
     with_paths,
 )
 from gong.harness.virtual.shell import Restored, Shell, restored, shell_of
@@ -71,12 +72,13 @@ def inputs_of(run: PreparedRun, day: date) -> bytes:
 def _repeated_inputs(directory: RunDirectory, earlier: Fingerprint | None) -> bytes:
     """Return the stored inputs, with the present paths of their files.
 
-    The same code chooses the same steps of faults again, but changed code gets the recorded ones.
+    The same code chooses the same steps of faults again, but changed code gets the recorded ones. So
+    does another version of gong.
     """
     moved = directory.relocation()
     stored_plan = directory.read_plan() or ()
-    recorded = {(fault.kind, fault.seed): fault.steps for fault in stored_plan if fault.steps}
-    if not (recorded and earlier and has_code_changed(earlier)):
+    recorded = {(fault.kind, fault.seed): fault.choices for fault in stored_plan if fault.choices}
+    if not (recorded and earlier and (is_of_another_release(earlier) or has_code_changed(earlier))):
         recorded = {}
     if moved.old == moved.new == Path.cwd() and not recorded:
         return directory.virtual_inputs.read_bytes()
@@ -84,7 +86,7 @@ def _repeated_inputs(directory: RunDirectory, earlier: Fingerprint | None) -> by
     options = moved.options(stored_options(inputs.options, directory.virtual_inputs)).as_json()
     path = tuple(map(moved.path, inputs.import_path))
     plan = tuple(
-        msgspec.structs.replace(fault, steps=recorded.get((fault.kind, fault.seed), fault.steps))
+        msgspec.structs.replace(fault, **recorded.get((fault.kind, fault.seed), {}))
         for fault in inputs.plan
     )
     inputs = msgspec.structs.replace(inputs, options=options, import_path=path, plan=plan)

@@ -2,11 +2,19 @@
 
 import json
 from dataclasses import replace
+from importlib.metadata import version
+
+import msgspec
+import pytest
 
 import gong
-from gong.harness.faults.plan import Step
+from gong.harness.faults.plan import CallFault, Step
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.supervised.child import Inputs
+from gong.harness.run.supervised.inputs import _repeated_inputs
 from gong.harness.streams import reseed_streams, stream
+from gong.harness.virtual.fingerprint import Fingerprint
 from tests.support.harness.fault_schedule import fault
 
 
@@ -35,3 +43,24 @@ def test_an_edit_of_a_plan_is_noticed_and_another_layout_is_not(tmp_path):
     assert run.has_edited_plan()
     path.write_text(json.dumps({"faults": stored["faults"]}))
     assert run.has_edited_plan()
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+@pytest.mark.parametrize(
+    "chosen",
+    [
+        {"steps": (Step(kind="kill-caller"),)},
+        {"call": CallFault(action="kill-caller", call="api → db: COMMIT", at="response")},
+    ],
+)
+def test_another_version_of_gong_replays_the_recorded_choices(tmp_path, chosen, is_upgraded):
+    options, planned = RunOptions(out=tmp_path), (fault("calls", 1, 0.1),)
+    run, recorded = RunDirectory.create(options), (fault("calls", 1, 0.1, **chosen),)
+    run.write_plan(recorded)
+    run.virtual_inputs.parent.mkdir()
+    inputs = Inputs(options=options.as_json(), plan=planned, kinds=("calls",))
+    run.virtual_inputs.write_bytes(msgspec.json.encode(inputs))
+    machine = {"the version of gong": "0.3.0" if is_upgraded else version("gong")}
+    earlier = Fingerprint(digest="", outputs={}, files={}, variables={}, machine=machine)
+    repeated = msgspec.json.decode(_repeated_inputs(run, earlier), type=Inputs)
+    assert repeated.plan == (recorded if is_upgraded else planned)
