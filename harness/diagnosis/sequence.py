@@ -212,10 +212,7 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     origin, wrong_at = origin_of(history), _time_of_wrong_response(cited, history)
     everything = [fault for fault in faults_of(history) if fault.start <= wrong_at]
     if not stored.is_complete:
-        end_s = (max((each.start for each in stored.calls), default=origin) - origin) / NS_PER_S
-        remarks.append(
-            f"gong stopped recording calls at {end_s:,.1f} s, so later ones are missing."
-        )
+        remarks.append(_end_of_recording(stored.calls, origin))
     if not (calls := attribution.concerning(stored.calls, causes, subjects, ids)):
         remarks.append("No recorded call concerns it.")
         return RequestStory(
@@ -230,9 +227,8 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     anomaly = found.get("anomaly")
     duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 and anomaly != LOST else ()
     possible = _before(duplicate, everything) if anomaly == DUPLICATE else everything
-    faults = _likeliest_first(
-        [*_faults_at(calls, possible, history, duplicate, served=causes)], calls, duplicate
-    )
+    hits = [*_faults_at(calls, possible, history, duplicate, served=causes)]
+    faults = _likeliest_first(hits or _delaying(possible, subjects, calls[0]), calls, duplicate)
     blamed = [fault for fault, _ in faults]
     if not faults:  # a fault elsewhere may have kept a call from being made
         end = max(each.end or each.start for each in calls) + _SOON
@@ -255,6 +251,11 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         moments=[each.start for each in (*blamed[:1], *(duplicate or calls[-1:]))],
         uncited=subjects if suspect else (),
     )
+
+
+def _end_of_recording(calls: Sequence[Exchange], origin: int) -> str:
+    end_s = (max((each.start for each in calls), default=origin) - origin) / NS_PER_S
+    return f"gong stopped recording calls at {end_s:,.1f} s, so later ones are missing."
 
 
 def _time_of_wrong_response(cited: Sequence[Operation], history: History) -> float:
@@ -293,7 +294,9 @@ def _duplicate(
         if call.callee in nodes and pattern.search(call.request) and not READ.match(call.request):
             tries.setdefault((call.callee, call.kind), []).append(call)
     repeated = [(same[0], same[-1]) for same in tries.values() if len(same) > 1]
-    return next((pair for pair in repeated if pair[0].caller != CLIENT), ())
+    # If services call each other, a client's retry is usually not what has taken effect twice.
+    is_one_service = all(each.caller == CLIENT for each in calls)
+    return next((pair for pair in repeated if is_one_service or pair[0].caller != CLIENT), ())
 
 
 def _before(duplicate: Sequence[Exchange], faults: Sequence[Fault]) -> list[Fault]:
@@ -422,6 +425,18 @@ def _faults_at(
                 or (stops and near and near[0].start <= fault.start <= last + _SOON)
             ):
                 yield fault, _Rank.FAULT
+
+
+def _delaying(
+    faults: Sequence[Fault], subjects: Sequence[Operation], first: Exchange
+) -> list[tuple[Fault, _Rank]]:
+    """Return the faults that were active between sending the requests and their first call.
+
+    A call has the time of its arrival, so it does not show the partition in which it has waited.
+    """
+    sent = min(each.call_time for each in subjects)
+    between = (each for each in faults if sent <= each.end and each.start <= first.start)
+    return [(f, _Rank.FAULT) for f in between if "ids" not in f.value and _touches(f, first)]
 
 
 def _explains(fault: Fault, duplicate: Sequence[Exchange]) -> bool:

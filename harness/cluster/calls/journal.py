@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from string import ascii_letters, digits
 from typing import Final
 
 import msgspec
@@ -21,6 +22,8 @@ CALLS_FILE: Final = "calls.json"
 CLIENT: Final = "client"
 """The caller of the load's requests."""
 EXCHANGES_MAX: Final = 50_000
+SENT_BYTES_MAX: Final = 2048
+"""So much is kept of each request and of each response."""
 _FILE_BYTES_MAX: Final = 16 << 20
 _GOODBYES: Final = (b"X\0\0\0\4", b"\1\0\0\0\1")
 """PostgreSQL's Terminate and MySQL's COM_QUIT, with which a client closes its connection."""
@@ -98,7 +101,7 @@ class Journal:
             if bytes(each.sent) in _GOODBYES and not each.held:
                 continue
             # A secret may have been split between two chunks.
-            sent, received = (self._secrets.masked(bytes(d)) for d in (each.sent, each.received))
+            sent, received = (self._kept(bytes(data)) for data in (each.sent, each.received))
             request, status, response = (
                 (ENCRYPTED, "", "")
                 if each.name.words == ENCRYPTED
@@ -123,6 +126,12 @@ class Journal:
                 break
             calls.append(exchange)
         (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls, is_complete)))
+
+    def _kept(self, data: bytes) -> bytes:
+        """Mask the secrets, and drop a word that the limit has cut, because "7" of "71" is an ID too."""
+        masked = self._secrets.masked(data)
+        is_cut = len(data) >= SENT_BYTES_MAX
+        return masked.rstrip(f"{ascii_letters}{digits}".encode()) if is_cut else masked
 
 
 def read_calls(run: Path) -> StoredCalls | None:

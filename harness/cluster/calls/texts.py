@@ -16,6 +16,7 @@ from gong.harness.cluster.calls.syntax import HTTP_STATUS, REDIS_NIL, http_body
 
 _STATEMENTS_MAX: Final = 512
 _HTTP_REQUEST: Final = re.compile(rb"([A-Z]+ \S+) HTTP/1\.\d\r\n")
+_FORM_BOUNDARY: Final = re.compile(rb"--\S+\r\nContent-Disposition: form-data; ")
 _REDIS_REQUEST: Final = re.compile(rb"\*\d+\r\n\$")
 _REDIS_RESPONSE: Final = re.compile(rb"(?:[:$*]-?\d+|\+\w+)\r\n")
 _REDIS_NULL: Final = re.compile(rb"(?m)^" + REDIS_NIL)
@@ -153,7 +154,7 @@ def _redis(data: bytes) -> str:
 
 
 def _body(message: bytes) -> str:
-    return _readable(http_body(message))
+    return _readable(_FORM_BOUNDARY.sub(b"", http_body(message)))
 
 
 def _readable(data: bytes) -> str:

@@ -22,7 +22,7 @@ from typing import Final, Literal, NamedTuple, Protocol
 
 import trio
 
-from gong.harness.cluster.calls.journal import Entry, Journal
+from gong.harness.cluster.calls.journal import SENT_BYTES_MAX, Entry, Journal
 from gong.harness.cluster.calls.logins import Logins
 from gong.harness.cluster.calls.names import CUT, Name, Namer, Vocabulary, is_http
 from gong.harness.cluster.calls.responses import (
@@ -37,7 +37,6 @@ from gong.harness.formatting.secret_values import Secrets, secrets_among
 CALLS_MAX: Final = 300
 _PAUSE_NS: Final = 20_000_000
 """Bytes that are sent sooner than this after others continue the same request or response."""
-_SENT_BYTES_MAX: Final = 2048
 _OTHER: Final = Name(CUT)
 """The name of all further calls, once there are `CALLS_MAX`."""
 
@@ -112,7 +111,7 @@ class Calls:
         self.journal: Journal | None = None
         self.connection_numbers = count()
         self.secrets = secrets or Secrets(secrets_among(os.environ.items()))
-        self.needed_bytes = _SENT_BYTES_MAX + max(map(len, self.secrets.spellings), default=0)
+        self.needed_bytes = SENT_BYTES_MAX + max(map(len, self.secrets.spellings), default=0)
         """How much of each chunk matters. A secret that is cut off could not be masked."""
         self.catch_up: Callable[[], None] = lambda: None
         """Makes the network report the calls so far, and tells it whether there are holders."""
@@ -202,7 +201,7 @@ class Calls:
 
     def masked(self, data: bytes) -> bytes:
         """Return the bytes to name and to record. Secrets keep their lengths, as framing needs."""
-        return self.secrets.masked(data[: self.needed_bytes])[:_SENT_BYTES_MAX]
+        return self.secrets.masked(data[: self.needed_bytes])[:SENT_BYTES_MAX]
 
     def count(self, source: int, target: int, name: Name) -> Request:
         """Count a request."""
@@ -218,7 +217,7 @@ class Calls:
     def classify(self, stop: Stop) -> None:
         """Count the content of a response, and note in its stop whether a poll has found work."""
         call, sent = stop.request.call, bytes(stop.request.sent)
-        content = self._polls.content_of(call.name.words, sent, stop.held[:_SENT_BYTES_MAX])
+        content = self._polls.content_of(call.name.words, sent, stop.held[:SENT_BYTES_MAX])
         self._contents[call, content] += 1
         stop.is_empty_poll = content is Content.NOTHING
         is_poll = self._contents[call, Content.NOTHING] > 0
@@ -270,7 +269,7 @@ class Conversation:
                 return hold
             self._unanswered = request
         else:
-            self._unanswered.sent.extend(shown[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
+            self._unanswered.sent.extend(shown[: SENT_BYTES_MAX - len(self._unanswered.sent)])
         return None
 
     def note_response(self, data: bytes, sent: int, now: int, *, may_hold: bool) -> Hold | None:
@@ -286,7 +285,7 @@ class Conversation:
         if entry.end is None:
             entry.end, self._answered_at = now, sent
         shown = self._logins.masked_response(self._calls.masked(data))
-        entry.received.extend(shown[: _SENT_BYTES_MAX - len(entry.received)])
+        entry.received.extend(shown[: SENT_BYTES_MAX - len(entry.received)])
         if request is not None:
             stop = self._last_response = Stop(request, "response", self._connection, data)
             self._calls.classify(stop)
@@ -304,7 +303,7 @@ class Conversation:
     def _is_interim(self, data: bytes) -> bool:
         """Return whether the final response to an HTTP request is still to come after these bytes."""
         so_far, self._interim = self._interim + data, b""
-        if data and len(so_far) < _SENT_BYTES_MAX and is_unfinished_interim(so_far):
+        if data and len(so_far) < SENT_BYTES_MAX and is_unfinished_interim(so_far):
             self._interim = so_far
             return True
         return bool(data) and is_interim(so_far)

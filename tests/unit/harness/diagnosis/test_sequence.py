@@ -6,6 +6,7 @@ from hypothesis import given, strategies as st
 
 from gong.harness.cluster.calls.journal import (
     CALLS_FILE,
+    SENT_BYTES_MAX,
     Entry,
     Exchange,
     Journal,
@@ -20,6 +21,7 @@ from gong.harness.diagnosis.cause import cause_of
 from gong.harness.diagnosis.sequence import RequestStory, Row, request_story
 from gong.harness.run.display import summary
 from gong.harness.run.result import RunResult
+from gong.harness.workloads.effects import DUPLICATE
 from gong.history import load
 
 MS = 10**6
@@ -455,3 +457,26 @@ def test_a_goodbye_is_no_unanswered_call(tmp_path, goodbye):
     journal.write(tmp_path, ["api", "db"])
     stored = read_calls(tmp_path)
     assert ([each.request for each in stored.calls], stored.is_complete) == (["login"], True)
+
+
+def test_a_number_that_the_limit_has_cut_is_not_stored(tmp_path):
+    journal, sent = Journal(), b"upload 71".rjust(SENT_BYTES_MAX + 1)[:SENT_BYTES_MAX]
+    journal.add(Entry((0, 1), 0, Namer().name(sent), bytearray(sent), bytearray(b"stored 71")))
+    journal.write(tmp_path, ["client", "api"])
+    (stored,) = read_calls(tmp_path).calls
+    assert (stored.request, stored.response) == ("upload", "stored 71")
+
+
+def test_a_form_is_shown_without_its_boundaries_and_its_password():
+    start = b"--4f1c\r\nContent-Disposition: form-data; "
+    body = start + b'name="password"\r\n\r\nhunter\r\n' + start + b'name="id"\r\n\r\n7'
+    text = Reader().read(b"POST /up HTTP/1.1\r\n\r\n" + body, b"")[0]
+    assert text == 'POST /up name="password" *** name="id" 7'
+
+
+def test_a_retry_is_blamed_on_the_fault_that_has_delayed_it_and_not_on_a_later_one(tmp_path):
+    operations = [("order", 50, 100, 320), ("list", None, 950, 960)]
+    calls = [call("client api", at, at + 2, "POST /orders/50") for at in (300, 301)]
+    kills = [("api", 110), ("api", 350)]
+    story = told(tmp_path, operations, calls, [0, 1], kills=kills, anomaly=DUPLICATE)
+    assert [each.start for each in story.blamed] == [110 * MS]
