@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.planning.options import PartialOptions
 from gong.harness.run.preparation import prepare_replay
@@ -12,7 +14,7 @@ from gong.harness.search.stored import read_failures, remove_larger, store_failu
 
 
 def keep_failure(run: Path, folder: Path) -> Path:
-    """Return the new file. It replaces that of a run from which this one was shrunk. Raises InputError."""
+    """Return its file. It replaces that of a run from which this one was shrunk. Raises InputError."""
     scenario = scenario_of(run, {})
     if not scenario.anomaly:
         raise InputError(f"--failures: {run} did not fail; expected a run whose outcome is failed")
@@ -23,9 +25,15 @@ def keep_failure(run: Path, folder: Path) -> Path:
         settings=tuple(each for each in options.settings if each not in drawn),
         isolation=options.isolation,
     )
-    read_failures(folder)
+    earlier = read_failures(folder)
     with as_input_error(OSError, where="--failures"):
         file = store_failure(folder, scenario, origin_of(prepared, chosen))
+        added = read_failures(folder)[file]
+        for path, other in earlier.items():
+            # A search has stored the same run with the faults that it was given.
+            if other.faults and replace(other, faults=None) == added:
+                file.unlink(missing_ok=True)
+                file = path
         if scenario.signature.needs is not None or is_shrunk(run):
             remove_larger(file)
     return file

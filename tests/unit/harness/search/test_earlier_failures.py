@@ -336,6 +336,12 @@ def test_a_replay_stores_the_failure_of_its_run(search):
     assert "steps of failures/" in search([failed()], *SEARCH).out
 
 
+def test_a_failure_that_a_search_has_stored_is_not_stored_again(search):
+    search([failed()], *SEARCH, "--faults=kill")
+    (file,) = stored()
+    assert (keep_failure(Path("runs/latest"), Path("failures")), stored()) == (file, [file])
+
+
 def test_a_shrunk_failure_replaces_the_one_from_which_it_was_made(search):
     search([failed("a"), failed("b")], *SEARCH, "--keep-going")
     run, before = RunDirectory(Path("runs/latest")), stored()
