@@ -124,6 +124,8 @@ def _without_success(run: EndedRun) -> Iterator[Finding]:
 
     Some runs of a search send few requests on purpose, so it requires the others of all its runs together.
     """
+    if run.observed.problem and not run.history.operations:
+        return  # the load has not begun
     doubts = {d.subject: d.text for d in run.checked.doubts if d.kind is DoubtKind.NO_SUCCESS}
     # Unlike the checker, the run knows what the user asked for, however rarely it was sent.
     reasons = {

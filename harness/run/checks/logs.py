@@ -48,8 +48,10 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             text = f"{kind}: {found}"
             yield Finding(Level.FAILURE, text, kind=kind, subject=found.exception, quotes=quotes)
         else:  # the server may have handled the error
-            kind = FindingKind.LOGGED_ERROR
-            yield Finding(Level.NOTE, str(found), kind=kind, subject=found.exception)
+            text = (
+                f"{found}{_after_first_fault(found, logged) if run.topology.errors_spread else ''}"
+            )
+            yield Finding(Level.NOTE, text, kind=FindingKind.LOGGED_ERROR, subject=found.exception)
     if run.topology.errors_spread:
         summary = _during_faults(
             [e for e in logged if e.during and not e.log.endswith(OF_COMMANDS)]
@@ -66,6 +68,12 @@ def _is_quoted(found: LogFinding, run: EndedRun) -> bool:
     quoted = observed.ends.last_words.lines.get(found.log, set())
     is_shown = problem or observed.healing.stuck or observed.ends.unexpected_ends
     return bool(is_shown) and quoted.issuperset(filter(None, map(str.strip, found.quote[:3])))
+
+
+def _after_first_fault(found: LogFinding, logged: Sequence[LogFinding]) -> str:
+    """The count of a stack's finding ends at the first fault, which may explain any later error."""
+    later = sum(e.count for e in logged if e.during and (e.log, e.what) == (found.log, found.what))
+    return f"\n    The log has {later:,} more after the first fault." if later else ""
 
 
 def _during_faults(logged: Sequence[LogFinding]) -> str:

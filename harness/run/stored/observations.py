@@ -95,7 +95,8 @@ def read(directory: RunDirectory) -> Observed:
         command = shlex.join(["gong", "check", str(directory.path)])
         raise InputError(
             f"{directory.path} has no {path.name}, because gong 0.9 or earlier made the run, or "
-            f"was killed during it; `{command}` checks its history"
+            f"was killed during it; `{command}` checks its history against a built-in model, and "
+            "`gong replay` repeats the run with the checks of its test"
         )
     fields = read_json(path, dict[str, Any], expected=EXPECTED)
     if (version := fields.get("observations")) != VERSION:

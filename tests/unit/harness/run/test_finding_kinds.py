@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from gong.harness.run.checks.logs import log_findings
+from gong.harness.cluster.log_findings import LogFinding
+from gong.harness.run.checks.logs import _after_first_fault, log_findings
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.timeline.faults import faults_of
 from gong.history import Recorder, load
@@ -64,3 +65,13 @@ def test_what_a_fault_declares_decides_and_not_its_name(tmp_path, name, stops):
 def test_no_fault_of_a_stack_excuses_a_thread_that_died_before_it(tmp_path, died_at):
     _, counts = with_fault(tmp_path, "slow", {}, died_at=died_at, errors_spread=True)
     assert counts == (died_at == 5)
+
+
+def test_the_note_on_an_error_of_a_stack_counts_those_after_the_first_fault():
+    def found(count, during, log="web.log"):
+        same = {"what": "a Python traceback", "fails": False, "pattern": "", "line": 1, "quote": []}
+        return LogFinding(log=log, during=during, count=count, **same)
+
+    logged = [found(5, None), found(68, "kill:web"), found(9, "kill:web", "db.log")]
+    assert _after_first_fault(logged[0], logged).endswith(" 68 more after the first fault.")
+    assert not _after_first_fault(logged[0], logged[:1])

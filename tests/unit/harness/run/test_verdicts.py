@@ -135,3 +135,9 @@ def test_a_failed_start_proves_nothing_although_a_server_ended(run: RunDirectory
     write(run, read_finally=None)
     seen = observed(problem="replica-2 did not start", unexpected_ends=["replica-2 ended"])
     assert conclude(run, seen) == ("undecided", "replica-2 did not start", ExitCode.UNDECIDED)
+
+
+def test_a_failed_start_has_no_doubts_about_operations(run):
+    run.history.write_text('{"history": 1, "model": "kv"}\n')
+    result, _ = result_of_run(OPTIONS, run, observed(problem="web did not start"))
+    assert [each for each in result["warnings"] if "attempted" in each] == []
