@@ -4,6 +4,7 @@ import msgspec
 import pytest
 from hypothesis import given, strategies as st
 
+from gong.harness.applications.stack.handles import _multipart
 from gong.harness.cluster.calls.journal import (
     CALLS_FILE,
     SENT_BYTES_MAX,
@@ -468,10 +469,13 @@ def test_a_number_that_the_limit_has_cut_is_not_stored(tmp_path):
 
 
 def test_a_form_is_shown_without_its_boundaries_and_its_password():
-    start = b"--4f1c\r\nContent-Disposition: form-data; "
-    body = start + b'name="password"\r\n\r\nhunter\r\n' + start + b'name="id"\r\n\r\n7'
-    text = Reader().read(b"POST /up HTTP/1.1\r\n\r\n" + body, b"")[0]
-    assert text == 'POST /up name="password" *** name="id" 7'
+    body, _ = _multipart({"password": "hunter"}, {"file": ("1011.txt", b"hello")})
+    request = b"POST /up HTTP/1.1\r\n\r\n" + body
+    assert Reader().read(request, b"")[0] == (
+        'POST /up name="password" *** name="file"; filename="1011.txt" '
+        "Content-Type: text/plain hello"
+    )
+    assert [each for each in public_ids(request, "") if "1011" not in each] == []
 
 
 def test_a_retry_is_blamed_on_the_fault_that_has_delayed_it_and_not_on_a_later_one(tmp_path):
