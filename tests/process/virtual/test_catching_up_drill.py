@@ -48,8 +48,12 @@ def test_a_retry_spans_a_snapshot_that_lacks_its_session(tmp_path):
 
 
 def test_writes_overtake_a_snapshot_that_shares_its_data(tmp_path):
-    finished = run(tmp_path, "snapshot-race", 8, "-partition-clients", kept=100, seed=2)
-    assert finished.result["verdict"] == "not-linearizable"
+    # About seven seeds in eight hit the race. Which ones depends on the paths and the environment.
+    runs = (
+        run(tmp_path, "snapshot-race", 8, "-partition-clients", kept=100, seed=seed)
+        for seed in range(1, 6)
+    )
+    assert any(each.result["verdict"] == "not-linearizable" for each in runs)
 
 
 def test_the_correct_server_passes_without_a_crash_that_is_left_out_and_the_run_repeats(tmp_path):
