@@ -79,7 +79,7 @@ class Fault:
     event: str = ""
     """A description of the event that the fault waited for."""
     brief_event: str = ""
-    """If `event` names a call, the same without that name, if the history has that."""
+    """The `event` without the name of its call. It is empty unless the history has recorded it."""
     action: str = ""
     """What the fault did to a call between services, if its name does not say."""
     cut: tuple[tuple[str, str], ...] | None = None

@@ -128,7 +128,7 @@ class Journal:
         (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls, is_complete)))
 
     def _kept(self, data: bytes) -> bytes:
-        """Mask the secrets, and drop a word that the limit has cut, because "7" of "71" is an ID too."""
+        """Mask the secrets, and drop a truncated last word, because a cut "71" would match the ID 7."""
         masked = self._secrets.masked(data)
         is_cut = len(data) >= SENT_BYTES_MAX
         return masked.rstrip(f"{ascii_letters}{digits}".encode()) if is_cut else masked

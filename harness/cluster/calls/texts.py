@@ -16,7 +16,9 @@ from gong.harness.cluster.calls.syntax import HTTP_STATUS, REDIS_NIL, http_body
 
 _STATEMENTS_MAX: Final = 512
 _HTTP_REQUEST: Final = re.compile(rb"([A-Z]+ \S+) HTTP/1\.\d\r\n")
-_FORM_BOUNDARY: Final = re.compile(rb"--\S+\r\nContent-Disposition: form-data; |\r\n--\S+--\r\n\Z")
+_FORM_BOUNDARY: Final = re.compile(
+    rb"(?m)^--\S+\r\n(?:Content-Disposition: form-data; |(?<=--\r\n)\Z)"
+)
 _REDIS_REQUEST: Final = re.compile(rb"\*\d+\r\n\$")
 _REDIS_RESPONSE: Final = re.compile(rb"(?:[:$*]-?\d+|\+\w+)\r\n")
 _REDIS_NULL: Final = re.compile(rb"(?m)^" + REDIS_NIL)
