@@ -2,15 +2,17 @@
 
 import json
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
-from gong.harness.cluster.log_findings import LogFinding
-from gong.harness.run.checks.logs import _after_first_fault, log_findings
+from gong.harness.run.checks.logs import check_logs, log_findings
 from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.faults import faults_of
+from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder, load
-from tests.support.harness.ended_runs import DEAD, OPTIONS, judged
+from tests.support.harness.ended_runs import DEAD, OPTIONS, judged, observed
 from tests.support.paths import ROOT
 
 IN_PYTHON = (
@@ -67,11 +69,25 @@ def test_no_fault_of_a_stack_excuses_a_thread_that_died_before_it(tmp_path, died
     assert counts == (died_at == 5)
 
 
-def test_the_note_on_an_error_of_a_stack_counts_those_after_the_first_fault():
-    def found(count, during, log="web.log"):
-        same = {"what": "a Python traceback", "fails": False, "pattern": "", "line": 1, "quote": []}
-        return LogFinding(log=log, during=during, count=count, **same)
-
-    logged = [found(5, None), found(68, "kill:web"), found(9, "kill:web", "db.log")]
-    assert _after_first_fault(logged[0], logged).endswith(" 68 more after the first fault.")
-    assert not _after_first_fault(logged[0], logged[:1])
+@pytest.mark.parametrize("later", [0, 3])
+def test_the_note_on_an_error_of_a_stack_counts_those_after_the_first_fault(tmp_path, later):
+    history, _ = with_fault(tmp_path, "slow", {})  # it begins at 10
+    handled = 'Traceback (most recent call last):\n  File "a.py"\nKeyError: 7\n'
+    (tmp_path / "logs/n1.log").write_text(handled * (2 + later))
+    (tmp_path / "logs/n2.log").write_text(handled)
+    arrivals = [("n1.log", 5, 2), ("n1.log", 15, 2 + later), ("n2.log", 15, 1)]
+    lines = (
+        json.dumps({"log": log, "time": t, "size": n * len(handled)}) for log, t, n in arrivals
+    )
+    (tmp_path / "log-times.jsonl").write_text("\n".join(lines) + "\n")
+    run = SimpleNamespace(
+        directory=RunDirectory(tmp_path),
+        timeline=Timeline(history),
+        topology=SimpleNamespace(errors_spread=True),
+        options=OPTIONS,
+        observed=observed(),
+        log_patterns=(),
+        is_violated=False,
+    )
+    (note,) = (each.text for each in check_logs(run) if each.kind is FindingKind.LOGGED_ERROR)
+    assert note.endswith(" 3 more after the first fault." if later else "KeyError: 7")
