@@ -170,6 +170,15 @@ class Counterexample:
         return Anomaly.NO_VALID_ORDER if self.details is None else self.details.anomaly
 
     @property
+    def culprit(self) -> int:
+        """The index of the operation that the explanation is about.
+
+        It differs from `operation` if an earlier result shows the anomaly too.
+        """
+        named = None if self.details is None else self.details.culprit
+        return self.operation if named is None else named
+
+    @property
     def without_faults(self) -> str:
         """The explanation without its `fault_lines`."""
         return self.explanation.rsplit("\n", self.fault_lines)[0]

@@ -71,7 +71,7 @@ def remark_on_beginning(
     if not isinstance(verdict, NotLinearizable | Invalid):
         return _CUT_SHORT if isinstance(verdict, Undecided) and meter.is_late() else ""
     early = verdict.counterexample
-    place = where(earlier[early.operation], shows_session=False)
+    place = where(earlier[early.culprit], shows_session=False)
     return f"{_SENTENCE}, so this bug may need none: {early.anomaly} ({place})."
 
 

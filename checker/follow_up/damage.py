@@ -91,7 +91,7 @@ def with_damage(
         operations = history.operations if is_whole else ()
         losses, retracted = _damage_of_transactions(operations, model, recovery)
     else:
-        culprit = history.operations[found.operation]
+        culprit = history.operations[found.culprit]
         operations = history.operations if is_whole else on_key_of(culprit, history, model)
         parts = _by_key(operations, model)
         registers = _registers(parts, history, model)
@@ -358,7 +358,7 @@ def _counterexample_of(
 
 def _describe_first(first: Counterexample, culprit: Operation, worse: Counterexample) -> str:
     """Mention the violation that the check had found, if it is another one."""
-    if first.operation == worse.operation or first.anomaly is not Anomaly.STALE_READ:
+    if first.culprit == worse.culprit or first.anomaly is not Anomaly.STALE_READ:
         return ""
     on_key = "" if culprit.key is None else f" on key {show(culprit.key)}"
     return f"There is also a stale read{on_key} ({where(culprit, shows_session=False)})."

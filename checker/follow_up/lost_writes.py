@@ -58,11 +58,11 @@ def with_lost_write(
     if details is None or details.anomaly is not Anomaly.STALE_READ or not holds_values(model):
         return found
     history, model = interpreted(history, model), model.reading(())
-    read = history.operations[found.operation]
+    read = history.operations[found.culprit]
     key = RegisterHistory(history, model, on_key_of(read, history, model))
     steps = [history.operations[step.operation] for step in details.steps]
     write = key.missed_write(read, steps)
-    if write is None:
+    if write is None or read not in steps:
         return found
     return found.explained(_explained(details, key, read, write, recovery))
 

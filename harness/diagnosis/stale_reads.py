@@ -25,7 +25,7 @@ def signature_of_read(found: Counterexample, timeline: Timeline, model: Model | 
     if found.anomaly != Anomaly.STALE_READ:
         return Signature()
     history = timeline.history
-    place = place_of(history.operations[found.operation], timeline.leaders, timeline.faults)
+    place = place_of(history.operations[found.culprit], timeline.leaders, timeline.faults)
     if model is None or (place in {"", "restarted follower"} and _follows_crash(found, history)):
         return Signature(place=place)
     return Signature(reappears=_reappears(found, history, model), place=place)
@@ -49,7 +49,7 @@ def _reappears(found: Counterexample, history: History, model: Model) -> bool:
     if found.details is None or not holds_values(model):
         return False
     history, model = interpreted(history, model), model.reading(())
-    read = history.operations[found.operation]
+    read = history.operations[found.culprit]
     key = RegisterHistory(history, model, on_key_of(read, history, model))
     write = key.missed_write(read, [history.operations[s.operation] for s in found.details.steps])
     return write is not None and key.reappearance(read, write) is not None

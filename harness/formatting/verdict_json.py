@@ -23,8 +23,8 @@ def explanation_json(found: Counterexample) -> dict[str, Any]:
         "explanation": found.explanation,
     }
     # The shortest explanation may be about a later read than the first that no order can place.
-    if found.details and found.details.culprit not in (None, found.operation):
-        fields["culprit"] = found.details.culprit
+    if found.culprit != found.operation:
+        fields["culprit"] = found.culprit
     return fields | lost
 
 

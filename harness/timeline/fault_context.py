@@ -80,7 +80,7 @@ def _read_at_follower(found: Counterexample, timeline: Timeline) -> list[str]:
     """Say so if a stale read went to another node than the only leader."""
     if found.details is None or found.details.anomaly != Anomaly.STALE_READ:
         return []
-    read = timeline.history.operations[found.operation]
+    read = timeline.history.operations[found.culprit]
     leaders = timeline.leaders
     if read.node is None or not timeline.accesses.is_read(read.f) or any(e.shard for e in leaders):
         return []
@@ -132,7 +132,7 @@ def faults_in_words(
         number: history.operations[step.operation]
         for number, step in enumerate(found.timeline, start=1)
     }
-    involved = [*steps.values(), history.operations[found.operation]]
+    involved = [*steps.values(), history.operations[found.culprit]]
     begin = min(o.call_time for o in involved)
     end = max(map(_end, involved)) if is_of_state else _proved_at(found, involved)
     active = [fault for fault in faults if fault.start <= end and begin <= fault.end]

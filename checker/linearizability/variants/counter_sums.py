@@ -94,7 +94,7 @@ def _check_sums(
 def _contradiction(verdict: NotLinearizable) -> str:
     """Name, in one line, the operation whose result is not the sum."""
     found = verdict.counterexample
-    step = next(step for step in found.timeline if step.operation == found.operation)
+    step = next(step for step in found.timeline if step.operation == found.culprit)
     return f"no order explains this result: {step.text.removeprefix(THEN)}"
 
 

@@ -18,8 +18,11 @@ OPEN = "whether step 1 was lost or only step 2 was out of date."
 
 
 def write(path, script, **header):
-    """Record steps such as `put 1`, `get null n2`, `cas [1,2]`, `wait 9` and `kill n1`."""
-    now = [0]
+    """Record steps such as `put 1`, `get null n2`, `cas [1,2]`, `wait 9` and `kill n1`.
+
+    A put that overlaps others has the steps `start 1` and `end 1`.
+    """
+    now, started = [0], {}
 
     def tick():
         now[0] += 1_000_000
@@ -32,6 +35,10 @@ def write(path, script, **header):
                 now[0] += int(argument) * 10**9
             elif f == "get":
                 recorder.ok(recorder.invoke(process, f, key="x"), json.loads(argument), node=node)
+            elif f == "start":
+                started[argument] = recorder.invoke(process, "put", int(argument), key="x")
+            elif f == "end":
+                recorder.ok(started[argument], int(argument))
             elif f == "put?":
                 recorder.invoke(process, "put", json.loads(argument), key="x")
             elif f in ("put", "cas", "delete"):
@@ -107,6 +114,17 @@ def test_any_other_read_of_an_old_value_is_stale(tmp_path, script, header, closi
     assert found.anomaly == "stale read"
     assert closing in found.details.reason
     assert closing != "Nothing wrote 1 again." or found.details.reason.endswith(closing)
+
+
+def test_the_follow_up_is_about_the_read_that_the_explanation_shows(tmp_path):
+    puts = "start 0; start 1; end 0; start 2; end 1; end 2"
+    found = explained(
+        tmp_path, f"{puts}; get 1; get 2; put 3; put 4; get 1; put 5; partition n1; get 1"
+    )
+    shown = [step.operation for step in found.timeline]
+    assert found.operation not in shown
+    assert found.culprit == shown[-1]
+    assert "not been lost, because a get found 1 later" in found.details.reason
 
 
 @pytest.mark.parametrize("faults", [f"{CRASH}; heal", "wait 9; get null"])
