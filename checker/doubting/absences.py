@@ -1,56 +1,55 @@
 """Find the responses that may report an absence, such as "not found", although they are recorded as errors."""
 
-import re
 from bisect import bisect_right
 from collections.abc import Hashable, Iterator, Sequence
-from functools import cache
 from itertools import accumulate, compress, repeat
 from math import inf
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from gong.checker.doubting.error_words import NOT_FOUND, Phrases, concerns_data
 from gong.checker.input.beginning import place_of
 from gong.checker.values import Value, show, token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, NULL, OUTCOMES
 from gong.history.operation import TAKES
-from gong.history.schema.fields import plain
-
-_ABSENT: Final = "notfound|nosuch|notexist|doesntexist|nonode|nokey|missing|absent|notpresent|^404$"
-_PLACES: Final = "host|leader|peer|primary|quorum|region|replica|route|session|shard"
-_OF_ROUTING: Final = rf"({_PLACES})s?(is|was|does)?({_ABSENT})|({_ABSENT})({_PLACES})"
-"""Such an error is about the way to the data, and a correct system has it during faults."""
-_OF_SERVERS: Final = r"(?i)\bno nodes? (?=[a-z])"
-"""ZooKeeper's NoNode is an absence, but "no node leads" is not."""
 
 
 class Meaning(NamedTuple):
     """What some errors of some operations may say."""
 
-    pattern: str
+    phrases: Phrases
     output: Value
     words: str
 
 
-_NO_VALUE: Final = Meaning(f"^empty$|{_ABSENT}", None, "there was no value")
+_NO_VALUE: Final = Meaning(
+    Phrases(NOT_FOUND.clear, f"{NOT_FOUND.vague}|^empty$"), None, "there was no value"
+)
 _EMPTY: Final = Meaning(
-    f"empty|exhausted|no(more)?(message|item|element|job|data)|{_ABSENT}",
+    Phrases(
+        rf"{NOT_FOUND.clear}|\bno ?(more ?)?(message|item|element|job|data)s?\b",
+        f"{NOT_FOUND.vague}|empty|exhausted",
+    ),
     None,
     "the collection was empty",
 )
 _NO_MEMBER: Final = Meaning(
-    f"notamember|notmember|{_ABSENT}", output=False, words="the element was absent"
+    Phrases(f"{NOT_FOUND.clear}|not ?(a ?)?member", NOT_FOUND.vague),
+    output=False,
+    words="the element was absent",
+)
+_PRESENT: Final = Meaning(
+    Phrases("^(key|element|member|node)? ?(already)? ?(exists|present)", "duplicated?"),
+    output=False,
+    words="the element was already there",
 )
 _MEANINGS: Final = {
     **dict.fromkeys(TAKES, _EMPTY),
     **dict.fromkeys(("get", "read"), _NO_VALUE),
     **dict.fromkeys(("contains", "remove"), _NO_MEMBER),
-    "add": Meaning(
-        "^(key|element|member|node)?(already)?(exists|present)|duplicate",
-        output=False,
-        words="the element was already there",
-    ),
+    "add": _PRESENT,
 }
 """None is certain: "not found" may refer to a table, and "already exists" may answer a client's retry."""
 
@@ -103,11 +102,7 @@ def _may_be_absence(f: str, error: Value) -> bool:
     if isinstance(error, dict | list):
         parts = error.values() if isinstance(error, dict) else error
         return any(_may_be_absence(f, part) for part in parts)
-    text = _compiled(_OF_ROUTING).sub(" ", plain(_compiled(_OF_SERVERS).sub(" ", str(error))))
-    return _compiled(meaning.pattern).search(text) is not None
-
-
-_compiled: Final = cache(re.compile)
+    return concerns_data(str(error), meaning.phrases)
 
 
 def as_observations(operations: Sequence[Operation], positions: Sequence[int]) -> list[Operation]:

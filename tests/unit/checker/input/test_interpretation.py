@@ -114,8 +114,9 @@ def test_an_empty_queue_in_other_formats(text: str) -> None:
 @pytest.mark.parametrize(
     ("model", "first", "failure", "is_doubtful"),
     [
-        ("fifo-queue", ok("enqueue", 1), fail("dequeue", "pool exhausted"), True),
-        ("fifo-queue", ok("enqueue", 1), fail("dequeue", "empty reply from server"), True),
+        ("fifo-queue", ok("enqueue", 1), fail("dequeue", "pool exhausted"), False),
+        ("fifo-queue", ok("enqueue", 1), fail("dequeue", "empty reply from server"), False),
+        ("fifo-queue", ok("enqueue", 1), fail("dequeue", "no messages available"), True),
         ("fifo-queue", ok("enqueue", 1), fail("dequeue", None), False),
         ("fifo-queue", ok("enqueue", 1), fail("dequeue", "connection refused"), False),
         ("fifo-queue", ok("enqueue", 1), fail("enqueue", "empty", 2), False),
