@@ -143,6 +143,37 @@ def lose_write(history, random):
                 read["value"] = values[values.index(lost) - 1]
 
 
+def lose_element(history, random):
+    """Remove an element from all reads of a list or a set, of which one follows its addition."""
+    steps = [
+        (each, *step)
+        for each in history.operations()
+        if each.outcome == "ok"
+        for step in _steps(each)
+    ]
+    reads = [(each, key, seen) for each, f, key, seen in steps if f in ("r", "read", "final-read")]
+    last_reads = {key: each.call["time"] for each, key, _ in reads}
+    added = [
+        (key, value)
+        for each, f, key, value in steps
+        if f in ("append", "add") and each.end_time < last_reads.get(key, -inf)
+    ]
+    if not added:
+        return False
+    lost_key, lost = random.choice(added)
+    for _, key, seen in reads:
+        if key == lost_key and seen:
+            seen[:] = [each for each in seen if each != lost]
+    return True
+
+
+def _steps(operation):
+    f, key = operation.call["f"], operation.call.get("key")
+    if f == "txn":
+        return operation.end["value"]
+    return [(f, key, (operation.end if f.endswith("read") else operation.call).get("value"))]
+
+
 def _alike(history, random, *, has_result=True):
     """Return at least two successful operations of one kind on one key, if there are any."""
     groups = defaultdict(list)

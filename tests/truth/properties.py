@@ -14,10 +14,11 @@ PASSED, FAILED, UNDECIDED = STATUSES.values()
 COUNTS = ("operations", "ok", "fail", "info")
 FIGURES = (*COUNTS, "seconds", "throughput")
 MOODS = {"good": "passed", "bad": "failed"}
+COLLECTIONS = ("append-list", "eventual-set", "txn-list-append")
 SHARED_BY_KEYS = ("range-kv", "mvcc-kv")
 CHANGES = (histories.repeat_result, histories.swap_results, histories.deny_success)
 CHECK_LIMIT = "--time-limit=20"
-HISTORIES = 4
+HISTORIES = 8
 """The number of changed histories for each run."""
 
 
@@ -39,6 +40,8 @@ def try_seed(seed, folder, count=HISTORIES):
     history = stored.with_name("history.jsonl")
     _know_the_run(shell, run, answer, result, History(history))
     _compare_commands(shell, result)
+    if run.workload in COLLECTIONS:
+        _check_lost_element(shell, History(history), Random(seed))
     for number in range(count if result["ok"] else 0):
         _check_changed(shell, run, History(history), f"h{number}", Random(f"{seed}/{number}"))
     return Trial(run, shell, result["outcome"])
@@ -101,6 +104,13 @@ def _outcome_of_page(path):
     return "passed" if "known failure" in found[2] else MOODS.get(found[1], "undecided")
 
 
+def _check_lost_element(shell, history, random):
+    if histories.lose_element(history, random):
+        history.write(shell.folder / "lost.jsonl")
+        answer = shell.gong("check", "lost.jsonl", "--html=lost.html", CHECK_LIMIT)
+        shell.expect(answer.status != PASSED, "a lost element passes", answer)
+
+
 def _check_changed(shell, run, history, name, random):
     keys = [*history.by_key()]
     if run.workload not in SHARED_BY_KEYS and None not in keys and random.random() < 0.75:
@@ -116,6 +126,8 @@ def _check_changed(shell, run, history, name, random):
     options = [CHECK_LIMIT]
     if (levels := guarantees(run.workload)) and random.random() < 0.5:
         options.append(f"--consistency={random.choice(levels)}")
+    elif "linearizable" in levels and "consistency" not in run.options and random.random() < 0.3:
+        options.append("--no-trust-stamps" if run.system == "gong" else "--trust-stamps")
     first = shell.gong("check", f"{name}.jsonl", *options, "--json", f"--html={name}.html")
     if first.status == REFUSED:
         shell.expect(changes, "a valid history is refused", first)
@@ -140,19 +152,34 @@ def _check_otherwise(shell, name, options, first, random):
     has_proof = (
         first.json.get("consistency") == "linearizable" or first.json.get("consistency") in LEVELS
     )
-    ways = ["text", "text", "report", "stats", "convert", "known"]
+    ways = ["text", "text", "report", "stats", "convert", "known", "deadline"]
     ways += ["certificate", "certificate"] if has_proof else []
-    ways += ["engine"] if first.json.get("consistency") == "linearizable" else []
+    ways += ["engine", "weaker"] if first.json.get("consistency") == "linearizable" else []
     match random.choice(ways):
         case "text":
             other = shell.gong("check", file, *options, *random.choice(((), ("--verbose",))))
         case "engine":
             other = shell.gong("check", file, *options, "--engine=native", "--time-limit=5")
         case "convert":
-            to = random.choice(("cbor", "gong", "operations"))
+            to = random.choice(("cbor", "gong", "operations", "jepsen-edn"))
             if shell.gong("convert", file, f"{name}.converted", f"--to={to}").status:
                 return
-            other = shell.gong("check", f"{name}.converted", *options)
+            named = [f"--{field}={first.json[field]}" for field in ("model", "consistency")]
+            named = named if to == "jepsen-edn" else []  # it has no header
+            other = shell.gong("check", f"{name}.converted", *named, *options)
+        case "weaker":
+            other = shell.gong(
+                "check",
+                file,
+                *options[:1],
+                *(o for o in options if "stamps" in o),
+                "--consistency=sequential,linearizable",
+            )
+        case "deadline":
+            other = shell.gong("check", file, *options, "--effect-within=1", "--html=deadline.html")
+            is_better = (first.status, other.status) == (FAILED, PASSED)
+            shell.expect(not is_better, "a deadline passes an invalid history", other)
+            return
         case "certificate":
             other = shell.gong("check", file, *options, f"--certificate={name}.proof")
             if (shell.folder / f"{name}.proof").exists():

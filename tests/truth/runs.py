@@ -67,6 +67,7 @@ def draw_run(random: Random):
     options["clients"] = random.choice((1, 2, 3, 5, 8, 12))
     options["rate"] = random.choice((15, 30, 30, 60, 100))
     optional = {"fail-fast": None, "verbose": None, "fault-interval": random.choice((1, 2, 3))}
+    optional |= {"vary": None, "disk-model": "posix", "max-unavailable": 1000}
     optional[random.choice(("overlap", "no-overlap"))] = None
     if OBJECTS.get(run.workload) not in WITHOUT_KEYS:
         options |= {"keys": random.choice((2, 3, 5, 30))} if random.random() < 0.6 else {}
@@ -113,6 +114,7 @@ def _store(random):
     options = {"nodes": 3, "faults": _faults(random, kinds, "all", "swarm")}
     options["protocol"] = random.choice(("multipaxos", "multipaxos", "mdl", "epaxos", "spaxos"))
     options["shards"] = random.choice((1, 1, 2))
+    options |= {"tls": None} if random.random() < 0.1 else {}
     return Run("gong", "kv", None, options)
 
 
