@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     )
     from gong.checker.assumptions import Assumptions as Assumptions
     from gong.checker.budget import Budget as Budget, peak_resident_mb as peak_resident_mb
-    from gong.checker.doubts import Doubt as Doubt, DoubtKind as DoubtKind
     from gong.checker.errors import (
         CheckerError as CheckerError,
         ModelError as ModelError,
@@ -83,7 +82,6 @@ else:
             "models.classes.model": "model_of",
             "models.catalogue": "MODELS",
             "check": "check",
-            "doubts": "Doubt DoubtKind",
             "formal": "CONSISTENCIES ENGINES INITIAL",
             "errors": "CheckerError ModelError ModelWarning OperationError UndecidedError "
             "UnsupportedError",

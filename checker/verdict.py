@@ -20,12 +20,12 @@ from enum import StrEnum
 from typing import Any, ClassVar, Literal, Protocol, Self
 
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
-from gong.checker.doubts import Doubt
 from gong.checker.errors import ModelError, UndecidedError
 from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
 from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, suspicion_among
 from gong.checker.support.indices import index_of, indices_of
 from gong.checker.support.shrink_steps import Step
+from gong.findings import Finding
 from gong.history import Operation, Outcome
 
 
@@ -332,7 +332,7 @@ class Undecided(_Verdict):
 
     Otherwise, such as at a limit, the history may have a violation that the check has not found.
     """
-    doubts: tuple[Doubt, ...] = field(default=(), compare=False, repr=False)
+    doubts: tuple[Finding, ...] = field(default=(), compare=False, repr=False)
     """The doubts about the `formal` verdict that no declaration has accepted."""
     formal: Verdict | None = field(default=None, compare=False, repr=False)
     """If there are doubts, the verdict that the history has without them."""

@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from gong.checker.answers import Answer, is_number
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.input.beginning import InputRow, first_rows
 from gong.checker.input.coverage import describe_failures, unsuccessful_kinds
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
+from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 
 ATTEMPTS_MIN: Final = 10
@@ -20,19 +20,19 @@ _REFUSALS_MIN: Final = 50
 _CONDITIONAL: Final = frozenset({"acquire", "cas", "release"})
 
 
-def without_success(history: History, model: Model | None) -> Iterator[Doubt]:
+def without_success(history: History, model: Model | None) -> Iterator[Finding]:
     """Yield a doubt for each kind of operation that has failed too often for chance, and always."""
     for f, attempts in unsuccessful_kinds(history, model).items():
         if len(attempts) >= (_REFUSALS_MIN if _are_refusals(f, attempts) else ATTEMPTS_MIN):
             text = f"{describe_failures(f, attempts)}, so the history does not show that {f} works"
-            yield Doubt(DoubtKind.NO_SUCCESS, text, subject=f)
+            yield Finding.doubt(Kind.NO_SUCCESS, text, subject=f)
 
 
 def _are_refusals(f: str, attempts: Sequence[Operation]) -> bool:
     return f in _CONDITIONAL and any(each.outcome is Outcome.FAILED for each in attempts)
 
 
-def without_result(history: History, model: Model) -> Doubt | None:
+def without_result(history: History, model: Model) -> Finding | None:
     """Doubt a pass of a built-in model that a system would get although it discards all updates."""
     if traits_of(model).is_transactional:
         return _without_flow(history, model)
@@ -48,12 +48,12 @@ def without_result(history: History, model: Model) -> Doubt | None:
     return no_result(history, sorted(succeeded))
 
 
-def no_result(history: History, succeeded: Sequence[str]) -> Doubt:
+def no_result(history: History, succeeded: Sequence[str]) -> Finding:
     """Say that only these kinds of operation have succeeded, none of which has a result."""
     failed = unsuccessful_kinds(history, None)
     failures = "; ".join(describe_failures(f, failed[f]) for f in failed)
-    return Doubt(
-        DoubtKind.NO_RESULT,
+    return Finding.doubt(
+        Kind.NO_RESULT,
         f"no result could have been wrong, because only {' and '.join(succeeded)} succeeded. A "
         "system that discards all updates would pass too. "
         + (f"Find out why {failures}" if failed else "Add operations that read the data"),
@@ -74,7 +74,7 @@ def _says_more(row: InputRow, kind: Answer) -> bool:
     return kind is not Answer.DONE and isinstance(row.output, bool)
 
 
-def _without_flow(history: History, model: Model) -> Doubt | None:
+def _without_flow(history: History, model: Model) -> Finding | None:
     """Weak isolation levels allow every read to be empty."""
     from gong.checker.input.value_flow import flow_of  # noqa: PLC0415 - only for transactions
 
@@ -92,7 +92,7 @@ def _without_flow(history: History, model: Model) -> Doubt | None:
     )
     if not any(map(_has_result, history.operations)):
         text += ". Check that the completions have the results of the reads"
-    return Doubt(DoubtKind.NO_RESULT, text)
+    return Finding.doubt(Kind.NO_RESULT, text)
 
 
 def _has_result(transaction: Operation) -> bool:

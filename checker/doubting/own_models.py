@@ -10,7 +10,6 @@ from msgspec import structs
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.doubting.coverage import no_result
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.errors import ModelError
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
@@ -20,6 +19,7 @@ from gong.checker.stages.doubts import guarding
 from gong.checker.support.user_code import place_of_definition
 from gong.checker.values import Value, token
 from gong.checker.verdict import Linearizable
+from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 
 _TRIED_MAX: Final = 50
@@ -33,7 +33,7 @@ _WORK_PER_OPERATION: Final = 100
 """This is enough for one replay of the order, and for the trials."""
 
 
-def unchecked_results(history: History, model: Model) -> Iterator[Doubt]:
+def unchecked_results(history: History, model: Model) -> Iterator[Finding]:
     """Any acknowledgement matches a method without a result.
 
     It may say more if it comes and goes, or comes from an instance of the model's own class.
@@ -53,10 +53,10 @@ def unchecked_results(history: History, model: Model) -> Iterator[Doubt]:
                 f"checked, because {own.name}.{f} returns nothing. Let that method return the "
                 "expected result"
             )
-            yield Doubt(DoubtKind.UNCHECKED_RESULT, text, subject=f)
+            yield Finding.doubt(Kind.UNCHECKED_RESULT, text, subject=f)
 
 
-def rejects_nothing(verdict: Linearizable, history: History, case: Case) -> Doubt | None:
+def rejects_nothing(verdict: Linearizable, history: History, case: Case) -> Finding | None:
     """Doubt a pass if the model also accepts other results, and the operations in other states."""
     model, operations = case.model, history.operations
     succeeded = (o for o in operations if o.outcome is Outcome.OK)
@@ -73,12 +73,12 @@ def rejects_nothing(verdict: Linearizable, history: History, case: Case) -> Doub
     return None
 
 
-def _explained(history: History, model: Model) -> Doubt:
+def _explained(history: History, model: Model) -> Finding:
     succeeded = [o for o in history.operations if o.outcome is Outcome.OK]
     if not any(_has_result(model.action(o)) for o in succeeded):
         return no_result(history, sorted({o.f for o in succeeded}))
-    return Doubt(
-        DoubtKind.BLIND_MODEL,
+    return Finding.doubt(
+        Kind.BLIND_MODEL,
         f"the model {model.name} appears unable to reject anything: `step` also accepted wrong "
         "results, and operations in the wrong state. It must return gong.ILLEGAL for a result "
         f"that is impossible ({place_of_definition(model.step)})",

@@ -9,7 +9,6 @@ from msgspec import structs
 
 from gong.checker.assumptions import NO_ASSUMPTIONS
 from gong.checker.doubting.absences import as_observations, describe, late_absences
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import LOOKED_AT, first_rows, place_of
@@ -22,6 +21,7 @@ from gong.checker.stages.decision import recheck
 from gong.checker.stages.doubts import guarding
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, FALSE, NULL, NUMBER, OUTCOMES, TEXT
 from gong.history.operation import is_transaction
@@ -30,7 +30,7 @@ _LockRow = tuple[int, bool, Hashable, Hashable, Outcome]
 """The position of an operation, whether it is an acquire, its key, its process and its outcome."""
 
 
-def of_readings(case: Case, history: History) -> Iterator[Doubt]:
+def of_readings(case: Case, history: History) -> Iterator[Finding]:
     """Yield a doubt for each other reading in which the history does not pass."""
     yield from _lost_data(case, history)
     yield from _numbers_as_text(case, history)
@@ -56,20 +56,20 @@ def _consequence(verdict: Verdict, case: Case) -> str:
     return f"the history is not {case.options.consistency}"
 
 
-def _lost_data(case: Case, history: History) -> Iterator[Doubt]:
+def _lost_data(case: Case, history: History) -> Iterator[Finding]:
     if case.options.consistency == "linearizable":
         return
     from gong.checker.follow_up import final_state  # noqa: PLC0415 - only for other guarantees
 
     if missing := final_state.missing_at_end(history, case.model, case.options.consistency):
-        yield Doubt(
-            DoubtKind.LOST_DATA,
+        yield Finding.doubt(
+            Kind.LOST_DATA,
             f"data may have been lost: {final_state.describe(missing)}. The guarantee allows "
             "stale reads, so read again after the system has caught up",
         )
 
 
-def _absences(case: Case, history: History) -> Iterator[Doubt]:
+def _absences(case: Case, history: History) -> Iterator[Finding]:
     if not (positions := late_absences(history)):
         return
     operations = [*history.operations]
@@ -85,10 +85,10 @@ def _absences(case: Case, history: History) -> Iterator[Doubt]:
         involved = {*found.operations}
         cited.sort(key=lambda o: (o.index != found.operation, o.index not in involved))
     seen, advice = describe(cited[0], is_nil_unknown=history.format.startswith("jepsen"))
-    yield Doubt(DoubtKind.NOT_FOUND, f"{seen}, {_consequence(verdict, case)}. {advice}")
+    yield Finding.doubt(Kind.NOT_FOUND, f"{seen}, {_consequence(verdict, case)}. {advice}")
 
 
-def _numbers_as_text(case: Case, history: History) -> Iterator[Doubt]:
+def _numbers_as_text(case: Case, history: History) -> Iterator[Finding]:
     """A number never equals a string, so the keys 7 and "7" are two objects."""
     if not (numbers := twins(keys_of(history, case.model))):
         return
@@ -102,7 +102,7 @@ def _numbers_as_text(case: Case, history: History) -> Iterator[Doubt]:
         if isinstance(verdict := verdict_on(case, merged), Linearizable):
             return
         text += f". If they are one, {_consequence(verdict, case)}"
-    yield Doubt(DoubtKind.UNCLEAR_KEYS, f"{text}. Record each key with one type")
+    yield Finding.doubt(Kind.UNCLEAR_KEYS, f"{text}. Record each key with one type")
 
 
 def twins(values: Iterable[Value]) -> list[int]:
@@ -126,7 +126,7 @@ def keys_of(history: History, model: Model) -> Iterator[Value]:
             yield from step[1:2] if isinstance(step, list | tuple) else ()
 
 
-def _foreign_releases(case: Case, history: History) -> Iterator[Doubt]:
+def _foreign_releases(case: Case, history: History) -> Iterator[Finding]:
     """Without sessions, any process may release a lock. The other reading makes each process a session."""
     if (pair := _first_foreign_release(history)) is None:
         return
@@ -138,8 +138,8 @@ def _foreign_releases(case: Case, history: History) -> Iterator[Doubt]:
         verdict = verdict_on(case, _owned(history.operations))
     if isinstance(verdict, Linearizable):
         return
-    yield Doubt(
-        DoubtKind.FOREIGN_RELEASE,
+    yield Finding.doubt(
+        Kind.FOREIGN_RELEASE,
         f"process {show(release.process)} released a lock ({place_of(release)}) that process "
         f"{show(acquire.process)} had acquired ({place_of(acquire)}). If only its holder may "
         f"release the lock, {_consequence(verdict, case)}. Record the lock's owner in the field "

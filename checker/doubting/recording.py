@@ -4,12 +4,12 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final
 
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import place_of
 from gong.checker.model import Model, defines
 from gong.checker.stages.case import Case
 from gong.checker.values import show, token
+from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, NULL
 from gong.history.python_calls import LACKS_WORKER, UNCHECKED
@@ -29,13 +29,13 @@ nanoseconds half an hour after boot.
 """
 
 
-def of_reader(given: object) -> Iterator[Doubt]:
+def of_reader(given: object) -> Iterator[Finding]:
     """Yield the doubts that came up while the file was read."""
     for each in given.doubts if isinstance(given, History) else ():
-        yield Doubt(DoubtKind(each.name), str(each), invalidates=each.invalidates)
+        yield Finding.doubt(Kind(each.name), str(each), invalidates=each.invalidates)
 
 
-def of_calls(case: Case, history: History) -> Iterator[Doubt]:
+def of_calls(case: Case, history: History) -> Iterator[Finding]:
     """Doubt a verdict that has left out calls of the clients."""
     header = getattr(case.given, "header", {})
     if (names := header.get(UNCHECKED)) and isinstance(names, list):
@@ -45,12 +45,12 @@ def of_calls(case: Case, history: History) -> Iterator[Doubt]:
                 f"{case.model.name} has no such operation. Use a model that has it, or call it on "
                 "the client without the recording"
             )
-            yield Doubt(DoubtKind.UNCHECKED_CALL, text, subject=name)
+            yield Finding.doubt(Kind.UNCHECKED_CALL, text, subject=name)
     if place := header.get(LACKS_WORKER):
-        yield Doubt(DoubtKind.DROPPED_CLIENT, str(place))
+        yield Finding.doubt(Kind.DROPPED_CLIENT, str(place))
     if dropped := _first_with_data(case.names.left_out, history.operations):
-        yield Doubt(
-            DoubtKind.DROPPED_CLIENT,
+        yield Finding.doubt(
+            Kind.DROPPED_CLIENT,
             f"the operations of process {show(dropped.process)} were not checked, because the "
             f"model {case.model.name} has none of them. Yet its {dropped.f} ({place_of(dropped)}) "
             "has a key or a value that the clients use. If the process is a client, give its "
@@ -74,11 +74,11 @@ def _first_with_data(
     return None
 
 
-def of_keys(history: History, model: Model) -> Iterator[Doubt]:
+def of_keys(history: History, model: Model) -> Iterator[Finding]:
     """Doubt a pass if some operations lack their key."""
     has_own_objects = isinstance(model, GuaranteeModel) or defines(model, "partition")
     if not has_own_objects and (text := without_key(history)):
-        yield Doubt(DoubtKind.UNCLEAR_KEYS, text)
+        yield Finding.doubt(Kind.UNCLEAR_KEYS, text)
 
 
 def without_key(history: History) -> str | None:
@@ -100,11 +100,11 @@ def without_key(history: History) -> str | None:
     )
 
 
-def of_times(history: History) -> Iterator[Doubt]:
+def of_times(history: History) -> Iterator[Finding]:
     """Doubt a pass whose order of operations comes from unsuitable clocks."""
     if history.has_times and not history.format.startswith("jepsen"):  # its lines have the order
         for text in filter(None, (mixed_clocks(history), _coarse_clock(history))):
-            yield Doubt(DoubtKind.UNRELIABLE_TIMES, text)
+            yield Finding.doubt(Kind.UNRELIABLE_TIMES, text)
 
 
 def mixed_clocks(history: History) -> str | None:

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any
 
 from gong.checker.doubting import coverage, readings, recording
-from gong.checker.doubts import Doubt
 from gong.checker.formal import case_of
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.faithful import trusting_recorder_of
@@ -17,6 +16,7 @@ from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 from gong.checker.stages.case import Case, HasOperations, well_formed
 from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
+from gong.findings import Finding, Level
 from gong.history import History, Operation
 from gong.history.errors import OF_TORN_END
 
@@ -26,7 +26,7 @@ def doubts_about(
     history: Iterable[Operation] | HasOperations,
     model: Model,
     **options: Any,  # noqa: ANN401 - those of `case_of`
-) -> list[Doubt]:
+) -> list[Finding]:
     """Return the doubts about a verdict that an earlier check with these arguments has given."""
     if isinstance(verdict, Undecided):
         return []
@@ -40,7 +40,7 @@ def with_valid_history(case: Case) -> Case:
     return case
 
 
-def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) -> list[Doubt]:
+def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) -> list[Finding]:
     """Return the doubts about the verdict of a case, beginning with the suspected defects.
 
     A violation has only those that would remain if the user accepted it.
@@ -51,12 +51,12 @@ def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) 
         return [*_invalidating(case, verdict)]
     with trusting_recorder_of(case.given):
         found = [*_doubts(case, clients_of(case), verdict)]
-    return sorted(found, key=lambda doubt: (not doubt.invalidates, not doubt.is_suspected_defect))
+    return sorted(found, key=lambda doubt: doubt.level.rank)
 
 
-def _invalidating(case: Case, verdict: Verdict) -> Iterator[Doubt]:
+def _invalidating(case: Case, verdict: Verdict) -> Iterator[Finding]:
     given = case.given
-    yield from (doubt for doubt in recording.of_reader(given) if doubt.invalidates)
+    yield from (doubt for doubt in recording.of_reader(given) if doubt.level is Level.MEANINGLESS)
     if not isinstance(given, History) or not isinstance(verdict, NotLinearizable | Invalid):
         return
     if any(isinstance(each, OF_TORN_END) for each in given.warnings):
@@ -80,7 +80,7 @@ def _nil_reads(clients: list[Operation], given: History) -> list[int]:
     return [at for at, o in enumerate(clients) if o.index in indices] if indices else []
 
 
-def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Doubt]:
+def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]:
     model = case.model
     yield from recording.of_reader(case.given)
     yield from (unsuccessful := [*coverage.without_success(history, model)])

@@ -10,16 +10,16 @@ from math import inf
 from msgspec import structs
 
 from gong.checker.doubting.readings import verdict_on
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.stages.case import Case
 from gong.checker.verdict import Counterexample, NotLinearizable
+from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 from gong.history.errors import Torn, TruncatedFile, Unterminated
 from gong.history.formats.merge import FILES
 
 
-def of_torn_end(case: Case, history: History, found: Counterexample) -> Iterator[Doubt]:
+def of_torn_end(case: Case, history: History, found: Counterexample) -> Iterator[Finding]:
     """Yield a doubt if a record that is lost, or may be cut, could have caused this violation."""
     has_one_end = history.has_invocations and FILES not in history.header
     for note in history.warnings:
@@ -31,7 +31,7 @@ def of_torn_end(case: Case, history: History, found: Counterexample) -> Iterator
             text = f"{note}, which could explain the violation; if it is whole, add the newline"
         else:
             continue
-        yield Doubt(DoubtKind.TRUNCATED_FILE, text, invalidates=True)
+        yield Finding.doubt(Kind.TRUNCATED_FILE, text, invalidates=True)
 
 
 def _is_earlier(case: Case, history: History, found: Counterexample) -> bool:

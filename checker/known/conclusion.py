@@ -7,10 +7,10 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Self
 
 from gong.checker.doubting.survey import doubts_in
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.model import Model
 from gong.checker.stages.case import Case
 from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Undecided, Verdict
+from gong.findings import Finding, Kind
 
 if TYPE_CHECKING:
     from gong.checker.known.declarations import Declaration
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 ARGUMENT: Final = "known_failure="
 FLAG: Final = "--known-failure "
 
-_OF_TOO_LITTLE: Final = (DoubtKind.NO_RESULT, DoubtKind.NO_SUCCESS)
+_OF_TOO_LITTLE: Final = (Kind.NO_RESULT, Kind.NO_SUCCESS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +87,7 @@ class Conclusion:
                 return KnownFailure(each.given, str(name), text)
         return None
 
-    def reason(self, doubts: Sequence[Doubt]) -> str:
+    def reason(self, doubts: Sequence[Finding]) -> str:
         """Return a line for each doubt, which ends with the declaration that accepts it."""
         lines = (f'{d.text}. To accept this, pass {self.option}"{d.kind}".' for d in doubts)
         return "\n".join(lines)

@@ -5,22 +5,20 @@ from collections.abc import Sequence
 from typing import Final
 
 from gong.checker.causal import explain as causal
-from gong.checker.doubts import DoubtKind
 from gong.checker.errors import UnsupportedError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees import bank, counter_bounds, echo, eventual_counter, unique_ids
 from gong.checker.guarantees.kafka import contents, delivery, order
-from gong.checker.known.declarations import NOT_CHECKED, VIOLATION, Declaration, closest_name
+from gong.checker.known.declarations import Declaration, closest_name
 from gong.checker.model import Model
 from gong.checker.models import isolation
 from gong.checker.models.built_in import is_built_in
 from gong.checker.mvcc import findings as mvcc
+from gong.findings import Column, Kind
 
 NAMES: Final = (
-    VIOLATION,
-    NOT_CHECKED,
-    *DoubtKind,
+    *(kind for kind in Kind if Column.CHECK in kind.columns),
     *Anomaly,
     *isolation.ANOMALIES,
     *causal.ANOMALIES,
@@ -87,6 +85,6 @@ def _unknown_name(given: Sequence[str], model: Model | None) -> str | None:
         said = f"a check has no finding {name!r}"
         if closest := closest_name(name, names):
             return f"{said}; the closest is {closest!r}"
-        examples = f"'{Anomaly.STALE_READ}' or '{DoubtKind.NO_RESULT}'"
+        examples = f"'{Anomaly.STALE_READ}' or '{Kind.NO_RESULT}'"
         return f"{said}; expected the name of an anomaly or a doubt, such as {examples}"
     return None

@@ -17,6 +17,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from gong.findings import Column, Kind
 from gong.harness import workloads
 from gong.harness.cli.listing import USUAL
 from gong.harness.containers.differences import DIFFERENCES
@@ -192,6 +193,26 @@ def built_in_workloads() -> str:
     return _table(["Workload", "Client methods", "Model"], rows)
 
 
+def kinds(where: str) -> str:
+    """List the doubts of a "check", or the kinds of finding that only a "run" has."""
+    documented = _members(Kind)
+    if where == "check":
+        doubts = (k for k in Kind if Column.CHECK in k.columns and k is not Kind.VIOLATION)
+        rows = ([f"`{kind}`", documented[kind.name].docstring] for kind in doubts)
+        return _table(["Name", "What gong saw"], rows)
+    listed = (k for k in Kind if Column.CHECK not in k.columns or k is Kind.VIOLATION)
+    rows = (
+        [
+            f"`{k}`",
+            documented[k.name].docstring,
+            k.subject,
+            "yes" if Column.RUN in k.columns else "no",
+        ]
+        for k in listed
+    )
+    return _table(["`kind`", "Meaning", "`subject`", "Acceptable"], rows)
+
+
 def thresholds() -> str:
     """List the `_THRESHOLDS` with their values."""
     rows = []
@@ -221,6 +242,7 @@ TABLES: Final[dict[str, Callable[..., str]]] = {
     "thresholds": thresholds,
     "functions": functions,
     "faults": faults,
+    "kinds": kinds,
     "container-differences": container_differences,
     "workloads": built_in_workloads,
 }

@@ -10,6 +10,7 @@ from typing import Any, Final
 import click
 import msgspec
 
+from gong.findings import Finding, Kind, Level
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import is_verbose, verbose_option
 from gong.harness.cli.run_options import given_in, run_options
@@ -21,7 +22,7 @@ from gong.harness.run.display import summary
 from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import CODES, VIOLATED, FindingKind, Found, RunResult
+from gong.harness.run.result import CODES, VIOLATED, RunResult
 from gong.harness.run.stored import observations
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.masking import masked_result
@@ -89,7 +90,7 @@ def judge_stored(run: Path, given: PartialOptions) -> RunResult:
         result = judge_again(prepared, directory, observed, history)
         result = masked_result(result, prepared.secrets)  # an invariant may quote the environment
     if history.header.get("masked") and _contradicts(result, directory):
-        found = Found(level="meaningless", kind=FindingKind.NOT_CHECKED.value, text=_MISLED)
+        found = Finding(level=Level.MEANINGLESS, kind=Kind.NOT_CHECKED, text=_MISLED)
         undecided = msgspec.structs.replace(
             result,
             outcome="undecided",

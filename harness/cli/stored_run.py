@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from msgspec import ValidationError
 
+from gong.findings import Kind
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import FileReport, InRunDirectory
 
@@ -85,13 +86,11 @@ def _as_before_masking(report: FileReport, path: Path) -> FileReport:
 
 
 def _broken_invariant(stored: dict[str, Any]) -> str | None:
-    from gong.harness.run.result import FindingKind, RunResult  # noqa: PLC0415 - only for a run
+    from gong.harness.run.result import RunResult  # noqa: PLC0415 - only for a run
 
     with suppress(ValidationError):  # the caller reports what it can read of a damaged result
         result = RunResult.of(stored)
-        if result.counterexample and FindingKind.BROKEN_INVARIANT in (
-            f.kind for f in result.findings
-        ):
+        if result.counterexample and Kind.BROKEN_INVARIANT in (f.kind for f in result.findings):
             return result.counterexample.explanation
     return None
 

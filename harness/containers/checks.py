@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator, Mapping
 
+from gong.findings import Finding
 from gong.harness.containers.images import Image, has_moved
 from gong.harness.formatting.text import short_id
-from gong.harness.run.checks.findings import Finding, hints
+from gong.harness.run.checks.findings import hints
 
 
 def check_images(images: Mapping[str, Image], *, is_replay: bool) -> Iterator[Finding]:

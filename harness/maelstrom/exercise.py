@@ -12,6 +12,7 @@ import msgspec
 import trio
 
 from gong.checker import find_model
+from gong.findings import Finding, Kind as FindingKind, Level
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.log_findings import scan_logs
 from gong.harness.cluster.nodes import SystemCluster
@@ -37,7 +38,7 @@ from gong.harness.maelstrom.repertoire import FOR_MAELSTROM
 from gong.harness.maelstrom.running import Running
 from gong.harness.planning.options import PartialOptions, RunOptions, validate
 from gong.harness.run.checks.coverage import why_faults_proved_nothing
-from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings, hints
+from gong.harness.run.checks.findings import EndedRun, findings, hints
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.factories.configuration import (
     refuse_isolation,
@@ -45,7 +46,7 @@ from gong.harness.run.factories.configuration import (
     with_defaults,
     with_guarantee,
 )
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.system_under_test import RunContext, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream

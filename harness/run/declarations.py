@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from typing import Final
 
 from gong.checker.known.declarations import Declaration, closest_name
+from gong.findings import Kind
 from gong.harness.errors import InputError
-from gong.harness.run.result import FindingKind
 
 _WORDS: Final = re.compile(r"[\w ,-]+")
-_INVARIANT: Final = f"{FindingKind.BROKEN_INVARIANT} "
+_INVARIANT: Final = f"{Kind.BROKEN_INVARIANT} "
 _PREFIXES: Final = (_INVARIANT, "failed command ")
 """The user's own name follows each of these."""
 

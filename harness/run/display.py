@@ -17,6 +17,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
+from gong.findings import Kind
 from gong.harness.concurrency.interrupts import discard_lost_output
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.formatting.terminal import echo, first_that_fits, without_escape_codes
@@ -25,7 +26,7 @@ from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, co
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.shard_table import shard_rows
 from gong.harness.run.observations import Progress
-from gong.harness.run.result import VIOLATED, FindingKind, Latency, RunResult, Searched
+from gong.harness.run.result import VIOLATED, Latency, RunResult, Searched
 from gong.harness.run.round_lines import about_rounds
 from gong.harness.run.untested import ruled_out_line, untested_line
 from gong.harness.stats.failovers import BRIEF_ROWS, failover_table, tally_of
@@ -273,9 +274,9 @@ def _remarks(result: RunResult, detail: _Detail) -> list[str]:
     ]
     if result.outcome == "passed":
         return [f"  note: {each}" for each in dict.fromkeys(prominent)]
-    limits = {visible_lines(f.text) for f in result.findings if f.kind == FindingKind.COVERAGE}
+    limits = {visible_lines(f.text) for f in result.findings if f.kind == Kind.COVERAGE}
     if result.layout.story_has_fault:  # the story has the logged errors that concern the request
-        errors = (f for f in result.findings if f.kind == FindingKind.ERROR_IN_FAULT)
+        errors = (f for f in result.findings if f.kind == Kind.ERROR_IN_FAULT)
         limits |= {visible_lines(f.text) for f in errors}
     if result.outcome == "failed":
         remarks = [r for r in remarks if r.label != "not tested" and r.text not in limits]

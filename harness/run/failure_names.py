@@ -3,11 +3,11 @@
 from typing import Final
 
 from gong.checker.known import names
-from gong.harness.run.result import FindingKind
+from gong.findings import Kind
 from gong.harness.workloads import effects
 
 NAMES: Final = (
-    *FindingKind,
+    *Kind,
     *names.NAMES,
     effects.DUPLICATE,
     effects.LOST,

@@ -7,7 +7,7 @@ An accepted violation must not hide another, so `RestOfHistory` goes on checking
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 from typing import Final
@@ -19,23 +19,24 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.known.declarations import Declaration, Sighting
 from gong.checker.known.rest_of_history import Account, RestOfHistory, sightings_in
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.faults.kinds import KINDS
 from gong.harness.report.remarks import WITHOUT_VERDICT
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, hints
+from gong.harness.run.checks.findings import EndedRun, hints
 from gong.harness.run.checks.hangs import calm_since
 from gong.harness.run.checks.history import budget_of, check_model, guarantees_of, model_used
 from gong.harness.run.declarations import declarations_in
-from gong.harness.run.result import FindingKind, KnownFailure
+from gong.harness.run.result import KnownFailure
 from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
 
 _DOUBTS: Final = (Level.SUSPECT, Level.INCONCLUSIVE, Level.OWED)
 _IN_LOGS: Final = (
-    FindingKind.LOG_PATTERN,
-    FindingKind.DEAD_THREAD,
-    FindingKind.SANITIZER,
-    FindingKind.CRASH,
+    Kind.LOG_PATTERN,
+    Kind.DEAD_THREAD,
+    Kind.SANITIZER,
+    Kind.CRASH,
 )
 
 
@@ -59,7 +60,7 @@ class KnownFailures:
         if not (isinstance(verdict, NotLinearizable | Invalid) and run.options.known_failures):
             return False
         is_of_invariant = run.checked.has_broken_invariant
-        kind = FindingKind.BROKEN_INVARIANT if is_of_invariant else FindingKind.VIOLATION
+        kind = Kind.BROKEN_INVARIANT if is_of_invariant else Kind.VIOLATION
         model = model_used(run.test.own_workload, run.history)
         shown, *others = sightings_in(verdict, run.history, model)
         if verdict.counterexample.lost_writes:
@@ -87,16 +88,16 @@ class KnownFailures:
         starts = sorted({fault.start for first in firsts for fault in first})
         with placeholders_as_values():
             searches = (*map(rest.sightings_before, starts), rest.sightings())
-            return all(self._known(s, FindingKind.VIOLATION) for each in searches for s in each)
+            return all(self._known(s, Kind.VIOLATION) for each in searches for s in each)
 
     def excused(self, found: Iterable[Finding]) -> Iterator[Finding]:
         """Yield the findings of the run, with a note in place of each one that is declared."""
         run = self.run
         if self.accepted and run.observed.streaming.alarm:
             text = "--fail-fast stopped the run at a known failure, so the rest was not tested"
-            yield Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT)
+            yield Finding(Level.INCONCLUSIVE, text, kind=Kind.CUT_SHORT)
         if self.accepted and (why := run.checked.invariants_undecided):
-            yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NOT_CHECKED)
+            yield Finding(Level.INCONCLUSIVE, why, kind=Kind.NOT_CHECKED)
         for each in found:
             if each.level is Level.FAILURE and run.options.known_failures:
                 yield from self._excused(each)
@@ -121,7 +122,7 @@ class KnownFailures:
         sighting = self._sighting(doubt)
         if known := self._covering(sighting, doubt.kind, self._declarations()):
             self.accepted.append(known)
-            return replace(doubt, level=Level.NOTE, text=f"Known failure: {doubt.text}")
+            return structs.replace(doubt, level=Level.NOTE, text=f"Known failure: {doubt.text}")
         if self._covering(sighting, doubt.kind, declarations_in(self.of_adapter)):
             text = doubt.text.partition("\n")[0]
             return Finding(Level.NOTE, f"As the adapter expects: {text}", UNLESS_FAILED)
@@ -129,11 +130,13 @@ class KnownFailures:
 
     def _excused(self, failure: Finding) -> Iterator[Finding]:
         if (known := self._known(self._sighting(failure), failure.kind)) is None:
-            yield replace(failure, reason=None)  # that may list failures which are known
+            yield structs.replace(failure, reason=None)  # that may list failures which are known
             return
         self.accepted.append(known)
-        yield replace(failure, level=Level.NOTE, text=f"Known failure: {failure.text}", reason=None)
-        if failure.kind is FindingKind.STUCK:
+        yield structs.replace(
+            failure, level=Level.NOTE, text=f"Known failure: {failure.text}", reason=None
+        )
+        if failure.kind is Kind.STUCK:
             text = (
                 "the known failure has prevented the final reads and the check of the recovery "
                 "from finishing, so lost data may have gone unnoticed"
@@ -218,8 +221,8 @@ class KnownFailures:
         """Return the time by which a failure had occurred. It is infinite if only the end shows it."""
         run = self.run
         if finding.kind in _IN_LOGS and finding.quotes:
-            stored = structs.asdict(finding.stored(run.observed.ends.last_words))
-            judged = {"findings": [{name: stored[name] for name in ("kind", "quotes")}]}
+            quotes = {**run.observed.ends.last_words.quoted_in(finding.text), **finding.quotes}
+            judged = {"findings": [{"kind": finding.kind, "quotes": quotes}]}
             return locate_failure(run.directory.path, run.history, judged).time or inf
         exits = {each.text: each.noticed for each in run.observed.ends.last_words.exits}
         return finding.time or exits.get(finding.text) or inf

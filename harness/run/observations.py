@@ -8,13 +8,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
+from gong.findings import Kind
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.cluster.rivals import Rivals
 from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.injected import Injected
 from gong.harness.faults.interface import FaultStats
-from gong.harness.run.result import FindingKind, VirtualTime
+from gong.harness.run.result import VirtualTime
 from gong.harness.virtual.supervisor import Spin
 from gong.harness.workloads import Request
 
@@ -192,7 +193,7 @@ class Remarks:
 
     problem: str | None = None
     """Why the run ended early. Such a run cannot pass."""
-    problem_kind: FindingKind = FindingKind.CUT_SHORT
+    problem_kind: Kind = Kind.CUT_SHORT
     signal: int | None = None
     """The signal that interrupted the run."""
     warnings: list[str] = field(default_factory=list)

@@ -1,26 +1,24 @@
 """The result of a run: what `result.json` stores and `gong run --json` prints."""
 
 from collections.abc import Iterable, Mapping
-from enum import StrEnum
 from typing import Any, Final, Literal, Self
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
+from gong.findings import Finding, Outcome
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
-from gong.harness.formatting.plurals import count_of
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.shard_summaries import ShardSummary
 
-type Outcome = Literal["failed", "undecided", "passed"]
 CODES: Final[Mapping[Outcome, ExitCode]] = {
     "failed": ExitCode.NOT_VALID,
     "undecided": ExitCode.UNDECIDED,
@@ -30,112 +28,6 @@ CODES: Final[Mapping[Outcome, ExitCode]] = {
 VIOLATED: Final = ("not-linearizable", "invalid")
 """The verdicts on a history that violates its guarantee."""
 type CheckState = Literal["passed", "failed", "skipped"]
-
-
-class FindingKind(StrEnum):
-    """What a finding is about. Results store these names, and `json.md` lists the subjects."""
-
-    VIOLATION = "violation"
-    BROKEN_INVARIANT = "broken invariant"
-    BROKEN_ASSERTION = "broken assertion"
-    DEAD_THREAD = "dead thread"
-    LOG_PATTERN = "log pattern"
-    SERVER_EXITED = "server exited"
-    CRASH = "crash"
-    SANITIZER = "sanitizer report"
-    LOST_DATA = "lost data"
-    STUCK = "stuck"
-    UNAVAILABLE = "unavailable"
-    NO_PROGRESS = "no progress"
-    NO_FAILOVER = "no failover"
-    NO_RECOVERY = "no recovery"
-    TWO_LEADERS = "two leaders"
-    NEVER_HEALTHY = "never healthy"
-    CUT_SHORT = "cut short"
-    NEEDS_REAL_TIME = "needs real time"
-    HUNG_RUN = "hung run"
-    BUSY_LOOP = "busy loop"
-    COSTLY_RUN = "costly run"
-    NOT_CHECKED = "not checked"
-    UNJUDGED = "unjudged operations"
-    UNEXPLAINED_REPLY = "unexplained reply"
-    UNREAD_ASSERTIONS = "unread assertions"
-    SKIPPED_CHECK = "skipped check"
-    UNCONFIRMED = "unconfirmed violation"
-    NEVER_WORKED = "never worked"
-    HUNG = "hung requests"
-    MISTAKE = "mistake in the test"
-    NO_SUCCESS = "no success"
-    TOO_QUIET = "too quiet"
-    FAULT_GAP = "gap in a fault"
-    UNUSED_ROLE = "unused role"
-    UNTRIED_CALLS = "untried calls"
-    LOGGED_ERROR = "logged error"
-    NOT_REACHED = "step not reached"
-    UNTRIED_FAILURE = "untried failure"
-    INCOMPLETE_ROUNDS = "incomplete rounds"
-    REPLAY_DIVERGED = "replay diverged"
-    ERROR_IN_FAULT = "error during a fault"
-    COVERAGE = "coverage"
-    HINT = "hint"
-    REMARK = "remark"
-
-
-_ROUTINE: Final = (FindingKind.REMARK, FindingKind.COVERAGE, FindingKind.ERROR_IN_FAULT)
-
-
-class Found(Struct, frozen=True, kw_only=True):
-    """A finding as a result stores it. Programs decide by its kind and subject, never by its text."""
-
-    level: str
-    """How serious the finding is. From the most serious on, the levels are "meaningless",
-    "violation", "incomplete", "failure", "suspect", "inconclusive" and "note".
-
-    A stored result may also have "warning".
-    """
-    kind: str
-    """What the finding is about: a `FindingKind`, or one that a later version has added."""
-    subject: str = ""
-    """What distinguishes findings of one kind. It is the same in all runs that show the same bug."""
-    text: str = ""
-    """The message."""
-    quotes: dict[str, str] | UnsetType = UNSET
-    """The parts of the text that are from a log, by the name of that log."""
-    untested: str | UnsetType = UNSET
-    """If the finding only limits a pass, a few words on what was not tested."""
-    time: int | UnsetType = UNSET
-    """When an assertion was broken, a process crashed or a stall ended, on the clock of the history."""
-    runs: int | UnsetType = UNSET
-    """In a search, how many runs have had this finding."""
-    example: str | UnsetType = UNSET
-    """The directory of one of those runs, if the search has kept one."""
-    left_undecided: bool | UnsetType = UNSET
-    """Whether the finding is the reason why those runs were undecided."""
-    is_owed: bool | UnsetType = UNSET
-    """In a run of a search, whether the note leaves the search undecided unless another run makes up for it."""
-
-    @classmethod
-    def note(cls, text: str) -> Self:
-        """Return a note of no particular kind."""
-        return cls(level="note", kind=FindingKind.REMARK.value, text=text)
-
-    @property
-    def message(self) -> str:
-        """The text as it is printed."""
-        if not self.runs:
-            return self.text
-        runs = count_of(self.runs, "run")
-        if self.example:
-            runs += f" ({self.example})" if self.runs == 1 else f", such as {self.example}"
-        return f"{'no verdict for' if self.left_undecided else 'in'} {runs}: {self.text}"
-
-    @property
-    def is_prominent(self) -> bool:
-        """Whether this is a note that a short summary has too, because the user can act on it."""
-        return self.level == "note" and not self.untested and self.kind not in _ROUTINE
-
-    def __hash__(self) -> int:
-        return hash((self.kind, self.subject, self.text))
 
 
 _PRINTED: Final = {
@@ -431,7 +323,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The lengths of healing with the final reads, and of the check."""
     cpu_s: float = 0.0
     """In a search or a suite, the real CPU time of all processes of the run."""
-    findings: list[Found] = []
+    findings: list[Finding] = []
     """All that the result shows, with the most serious first. That one has decided the outcome."""
     failures: list[str] = []
     """Every reason for `FAILED` that applies, with log lines."""
@@ -498,7 +390,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
         }
         return msgspec.convert(stored | {"details": details}, cls)
 
-    def with_findings(self, findings: Iterable[Found]) -> Self:
+    def with_findings(self, findings: Iterable[Finding]) -> Self:
         """Replace the findings. This is the only way to change `failures`, `warnings` and `notes`."""
         found = sorted(findings, key=lambda each: (each.level == "note", each.level == "warning"))
         printed = {
@@ -510,7 +402,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
         printed["warnings"] = [t for t in printed["warnings"] if t not in {self.reason, *gaps}]
         return replace(self, findings=found, **printed)
 
-    def findings_of(self, level: str) -> list[Found]:
+    def findings_of(self, level: str) -> list[Finding]:
         """Return the findings of one level, such as "note"."""
         return [each for each in self.findings if each.level == level]
 

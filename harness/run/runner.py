@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import trio
 
+from gong.findings import Kind
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.interface import System
@@ -45,7 +46,6 @@ from gong.harness.run.phases.blocked_loop import interrupting_hangs
 from gong.harness.run.phases.fail_fast import Watch, open_watch
 from gong.harness.run.phases.testbed import Testbed, open_testbed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import FindingKind
 from gong.harness.run.stored.changes import follow_branches, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.system_under_test import NodePlace, RunContext
@@ -195,7 +195,7 @@ def _message_of(error: Exception) -> str:
 def _progress_limits(run: PreparedRun, system: System) -> ProgressLimits | None:
     """Return what the drills may expect of a majority."""
     promised_s, topology = run.options.progress_within_s, run.system.topology
-    if not promised_s and FindingKind.NO_PROGRESS in run.system.known_doubts:
+    if not promised_s and Kind.NO_PROGRESS in run.system.known_doubts:
         return None
     return ProgressLimits(
         spare_nodes=topology.spare_nodes(run.options.nodes),
@@ -327,7 +327,7 @@ class _Run:
         except StartError as error:
             self._remarks.problem = _message_of(error)
             if isinstance(error, NeverHealthy):
-                self._remarks.problem_kind = FindingKind.NEVER_HEALTHY
+                self._remarks.problem_kind = Kind.NEVER_HEALTHY
             return
         async with self._tested.watched():
             self._remarks.problem = problem or await self._tested.wait_ready()

@@ -21,6 +21,7 @@ from gong.checker.follow_up.other_keys import with_violated_keys
 from gong.checker.guarantees.tally import Tally
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.built_in import is_built_in
+from gong.findings import Finding, Kind, Level
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.network.namespaces import why_not as why_no_namespaces
@@ -41,7 +42,7 @@ from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect
 from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states_of
 from gong.harness.run.checks.failovers import with_elections
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.history import budget_of, check_run, model_used
 from gong.harness.run.checks.invariants import Routine, SurplusExample
 from gong.harness.run.checks.judged import check_judged
@@ -49,7 +50,7 @@ from gong.harness.run.checks.stalls import with_stalls
 from gong.harness.run.known_failures import KnownFailures
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import FailFast, FindingKind, Latency, Layout, RunResult, Violation
+from gong.harness.run.result import CODES, FailFast, Latency, Layout, RunResult, Violation
 from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored import observations
 from gong.harness.run.stored.changes import as_shrunk, is_shrunk
@@ -254,7 +255,7 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
         model = model_used(run.test.own_workload, run.history)
         signature = signature_of_read(run.verdict.counterexample, run.timeline, model)
         result = replace(result, signature=signature)
-    elif result.anomaly in {FindingKind.CRASH, FindingKind.SERVER_EXITED, FindingKind.DEAD_THREAD}:
+    elif result.anomaly in {Kind.CRASH, Kind.SERVER_EXITED, Kind.DEAD_THREAD}:
         message = message_of(result.findings[0].text)
         result = replace(
             result, signature=Signature(message=message if message not in result.subject else "")
@@ -288,7 +289,7 @@ def _with_leads(result: RunResult, run: EndedRun) -> RunResult:
         return replace(result, next=to_check(path) if is_shrunk(path) else to_shrink(path))
     limit_s = run.options.check_time_limit_s or run.observed.setting.check_s
     limit_s = limit_s or budget_of(run.options).time_limit_s
-    is_unchecked = result.findings[0].kind == FindingKind.NOT_CHECKED
+    is_unchecked = result.findings[0].kind == Kind.NOT_CHECKED
     if is_unchecked and limit_s and result.checking_s >= limit_s:
         return replace(result, next=to_judge(path, limit_s))
     return result
@@ -296,7 +297,7 @@ def _with_leads(result: RunResult, run: EndedRun) -> RunResult:
 
 def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:
     """Return the part of the result that the findings determine."""
-    found = sorted(found, key=lambda finding: (finding.level, not finding.comes_first))
+    found = sorted(found, key=lambda finding: (finding.level.rank, not finding.comes_first))
     worst = found[0] if found else Finding(Level.NOTE, "")
     outcome = worst.level.outcome
     reason = None if outcome == "passed" else worst.reason or worst.text or None
@@ -308,7 +309,7 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
         if isinstance(line, Routine) and line.is_shown_if_passed is not (outcome == "passed")
     ]
     # A sign of a second defect, such as an outage, must not wait behind the failure.
-    shown = (f for f in found if outcome in f.outcomes or f.level is Level.SUSPECT)
+    shown = (f for f in found if outcome in (f.outcomes or CODES) or f.level is Level.SUSPECT)
     result = RunResult(
         outcome=outcome,
         verdict="undecided" if _proves_nothing(worst) else verdict.kind.value,
@@ -317,13 +318,18 @@ def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> R
         layout=Layout(routine=routine),
         violated=details.pop("violated", None),
         details=details,
-    ).with_findings(each.stored(observed.ends.last_words) for each in shown)
+    ).with_findings(_quoting(each, observed).stored() for each in shown)
     return _with_violation(result, verdict) if worst.level is Level.VIOLATION else result
+
+
+def _quoting(finding: Finding, observed: Observed) -> Finding:
+    quotes = observed.ends.last_words.quoted_in(finding.text)
+    return replace(finding, quotes={**quotes, **finding.quotes})
 
 
 def _proves_nothing(deciding: Finding) -> bool:
     """Return whether the history was cut short or too quiet. Other doubts leave its verdict alone."""
-    is_quiet = deciding.kind in {FindingKind.TOO_QUIET, FindingKind.NO_SUCCESS}
+    is_quiet = deciding.kind in {Kind.TOO_QUIET, Kind.NO_SUCCESS}
     is_invalid = deciding.level in {Level.MEANINGLESS, Level.INCOMPLETE}
     return is_invalid or (is_quiet and deciding.level is Level.INCONCLUSIVE)
 

@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from math import ceil, inf
 from typing import Final
 
+from gong.findings import Kind
 from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.diagnosis.next_step import to_check
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.secret_settings import masked
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.search.retries import Retry
@@ -40,7 +41,7 @@ class CommandLine:
         if result.outcome == "passed":
             return self._after_fix(checked) if checked and checked.scenario.anomaly else None
         kinds = [each.kind for each in result.findings if each.level != "note"]
-        if lacks_time or kinds == [FindingKind.INCOMPLETE_ROUNDS]:
+        if lacks_time or kinds == [Kind.INCOMPLETE_ROUNDS]:
             return self._longer(tally)
         if checked and not (tally.problem or result.findings_of("suspect")) and result.ok:
             if checked.lacks_environment:

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from gong.findings import Finding, Kind
 from gong.harness.adapters.catalogue import CLIENTS_PER_NODE, MAELSTROM
 from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.errors import InputError, as_input_error
@@ -28,7 +29,6 @@ from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare_job
-from gong.harness.run.result import FindingKind, Found
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell
@@ -79,7 +79,7 @@ class Trial:
     known_failures: Sequence[str] = ()
     known_doubts: Sequence[str] = ()
     """What the user and what the adapter have declared."""
-    gaps: list[Found] = field(default_factory=list)
+    gaps: list[Finding] = field(default_factory=list)
     """The test's own stored failures that the search cannot try."""
     notes: list[str] = field(default_factory=list)
 
@@ -96,7 +96,7 @@ class Trial:
         text = f"the stored failure {stored} was not tried: {why}"
         if is_own:
             advice = "If the file no longer applies, delete it"
-            self.gaps.append(gap(FindingKind.UNTRIED_FAILURE, f"{text}. {advice}", stored.name))
+            self.gaps.append(gap(Kind.UNTRIED_FAILURE, f"{text}. {advice}", stored.name))
         else:
             self.notes.append(text)
 

@@ -6,14 +6,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from msgspec import UNSET
 from msgspec.structs import replace
 
+from gong.findings import Finding, Kind, Level
 from gong.harness.formatting.plurals import count_of
-from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.search.gaps import hint
 
-_WITHOUT_EXAMPLE: Final = (FindingKind.FAULT_GAP, FindingKind.TOO_QUIET)
+_WITHOUT_EXAMPLE: Final = (Kind.FAULT_GAP, Kind.TOO_QUIET)
 """These only say what a run has not tested, so its directory would show nothing more."""
 _SHOWN_MAX: Final = 5
 """A search lists so many reasons for undecided runs, so many notes, and all that is untested."""
@@ -24,7 +24,7 @@ type _Key = tuple[str, str, str]
 
 @dataclass(slots=True)
 class _Example:
-    found: Found
+    found: Finding
     run: RunResult | None
 
 
@@ -35,7 +35,7 @@ class Remarks:
     _counts: Counter[_Key] = field(default_factory=Counter)
     _examples: dict[_Key, _Example] = field(default_factory=dict)
 
-    def add(self, result: RunResult, findings: Iterable[Found]) -> None:
+    def add(self, result: RunResult, findings: Iterable[Finding]) -> None:
         """Count findings of a run, which may become the example of some."""
         candidates = {}
         for found in findings:
@@ -49,7 +49,7 @@ class Remarks:
         for key in self._examples.keys() - self._shown():
             self._examples[key].run = None  # this bounds the space on the disk
 
-    def forget(self, is_disproved: Callable[[Found], bool]) -> None:
+    def forget(self, is_disproved: Callable[[Finding], bool]) -> None:
         """Remove the findings that another run has disproved."""
         for key in [key for key, each in self._examples.items() if is_disproved(each.found)]:
             del self._counts[key], self._examples[key]
@@ -67,18 +67,18 @@ class Remarks:
         """The runs to which `summed_up` refers."""
         return [each.run for each in self._examples.values() if each.run]
 
-    def summed_up(self, places: Mapping[str | None, str]) -> Iterator[Found]:
+    def summed_up(self, places: Mapping[str | None, str]) -> Iterator[Finding]:
         """Yield the most common findings. `places` has the new directory of each of the `runs`."""
         for key in (shown := self._shown()):
             example = self._examples[key]
             place = example.run and places.get(example.run.run)
             yield replace(
-                example.found, level="note", runs=self._counts[key], example=place or UNSET
+                example.found, level=Level.NOTE, runs=self._counts[key], example=place or ""
             )
         if rare := [self._examples[key].found for key in self._counts if key not in shown]:
             more = count_of(len(rare), "rarer message")
             yield hint(f"the runs had {more}, such as: {rare[0].text}")
 
 
-def _key(found: Found) -> _Key:
+def _key(found: Finding) -> _Key:
     return found.kind, found.subject, re.sub(r"[\d.,]*\d", "0", found.text.partition("\n")[0])

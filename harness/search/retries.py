@@ -8,10 +8,11 @@ from typing import Final
 
 from msgspec import structs
 
+from gong.findings import Finding, Kind
 from gong.harness.diagnosis.recurrence import RUNS_MIN, Recurrence
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
-from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.search.replacements import Replacements
 from gong.harness.search.scenario import Attempt, Scenario, job_with_same_kinds, reached_by
@@ -23,9 +24,7 @@ _RUNS_PER_REACH: Final = 3
 _STORED_RUNS_MIN: Final = 6
 """A search tries a stored failure so often before it says that the steps are not reached."""
 _NAMES_SHOWN: Final = 5
-_OF_THE_LOAD: Final = frozenset(
-    {FindingKind.UNEXPLAINED_REPLY, FindingKind.NEVER_WORKED, FindingKind.NO_FAILOVER}
-)
+_OF_THE_LOAD: Final = frozenset({Kind.UNEXPLAINED_REPLY, Kind.NEVER_WORKED, Kind.NO_FAILOVER})
 """The doubts that a lack of requests can cause. If one is real, the runs with the full load have it too."""
 
 
@@ -300,9 +299,9 @@ class Retry:
             for old, new in self.replaced.successors(self.scenario).items()
         ]
 
-    def is_about_replaced_call(self, found: Found) -> bool:
+    def is_about_replaced_call(self, found: Finding) -> bool:
         """Return whether a run has missed a call only because gong did not yet know its successor."""
-        is_miss = found.kind in {FindingKind.NOT_REACHED, FindingKind.TOO_QUIET}
+        is_miss = found.kind in {Kind.NOT_REACHED, Kind.TOO_QUIET}
         is_replaced = found.subject in self.replaced.successors(self.scenario)
         return found.level == "note" and is_miss and is_replaced
 

@@ -14,6 +14,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.findings import Finding, Kind
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import InputError, WorkLost, as_input_error
@@ -22,7 +23,7 @@ from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.groups import OF_THREADS
 from gong.harness.report import write_run_report
 from gong.harness.run.job import Job
-from gong.harness.run.result import DistinctFailure, FindingKind, Found, RunResult
+from gong.harness.run.result import DistinctFailure, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.search.gaps import declaration_for, gap, hint, with_gaps
@@ -298,23 +299,23 @@ class Search:
         has_worked = self.tally.outcomes["passed"] and not self._why_real_time
         return self.trial.may_use_real_time and not has_worked
 
-    def _sign_for_real_time(self, result: RunResult) -> FindingKind | None:
+    def _sign_for_real_time(self, result: RunResult) -> Kind | None:
         """Return the finding which suggests that the system cannot run in virtual time."""
         if not self._may_change or result.outcome == "failed":
             return None
-        signs = [FindingKind.NEEDS_REAL_TIME]
+        signs = [Kind.NEEDS_REAL_TIME]
         # A server exits at its start if it has no fallback for a call that virtual time lacks.
         # If a wrapper then restarts it, it never becomes healthy.
         if not result.operations:
-            signs += FindingKind.SERVER_EXITED, FindingKind.NEVER_HEALTHY
+            signs += Kind.SERVER_EXITED, Kind.NEVER_HEALTHY
         found = {each.kind for each in result.findings}
-        if FindingKind.HUNG_RUN in found and result.ok:
+        if Kind.HUNG_RUN in found and result.ok:
             return None  # a server that worked has entered an endless loop, which is a bug
-        otherwise = FindingKind.TOO_QUIET if is_starved(result) else None
+        otherwise = Kind.TOO_QUIET if is_starved(result) else None
         return next((sign for sign in signs if sign in found), otherwise)
 
     async def _in_real_time(
-        self, sign: FindingKind, result: RunResult, job: Job, out: Path
+        self, sign: Kind, result: RunResult, job: Job, out: Path
     ) -> RunResult | None:
         """Repeat the first run with this sign in real time. Return it if it replaces that run."""
         async with self._comparing:  # otherwise the other jobs would soon make the search give up
@@ -322,11 +323,11 @@ class Search:
                 return None
             self._compared.add(sign)
             real = await self._perform(job.with_options(virtual_time=False), out)
-            if sign is FindingKind.NEEDS_REAL_TIME:
+            if sign is Kind.NEEDS_REAL_TIME:
                 self._why_real_time = result.reason
             elif real.ok > 2 * result.ok:  # a smaller gain is not worth the exact replays
                 starved = _STARVED.format(result.ok, real.ok)
-                self._why_real_time = starved if sign is FindingKind.TOO_QUIET else _NO_START
+                self._why_real_time = starved if sign is Kind.TOO_QUIET else _NO_START
             has_found_bug = real.ok and real.outcome == "failed"
             return real if self._why_real_time or has_found_bug else None
 
@@ -342,7 +343,7 @@ class Search:
             waiting += [r for r in self.trial.retries if r.needs_run and r.started < r.runs_owed]
         return self.checked or min(waiting, key=lambda retry: retry.started, default=None)
 
-    def _concluded(self, result: RunResult, gaps: list[Found]) -> RunResult:
+    def _concluded(self, result: RunResult, gaps: list[Finding]) -> RunResult:
         """Store the failures, and add what the search has shown about the earlier ones."""
         assert result.search is not None
         found = result.findings
@@ -372,10 +373,10 @@ class Search:
                 notes.append(self._why_untested(retry))
             else:
                 text = self._why_untested(retry)
-                gaps.append(gap(FindingKind.UNTRIED_FAILURE, text, retry.source.name))
+                gaps.append(gap(Kind.UNTRIED_FAILURE, text, retry.source.name))
         omitted = {k: v for k, v in self.trial.faults_skipped.items() if k not in self.tally.faults}
         result = replace(result, search=searched, faults_skipped=result.faults_skipped | omitted)
-        result = result.with_findings([*found, *map(Found.note, details), *map(hint, notes)])
+        result = result.with_findings([*found, *map(Finding.note, details), *map(hint, notes)])
         if not self.tally.problem:  # that explains every gap
             result = with_gaps(result, gaps, self.trial.known_failures)
         return self._with_fix(result if result.outcome == "failed" else self._with_answer(result))
@@ -420,7 +421,7 @@ class Search:
             is_passed = result.outcome == "passed"
             return replace(result, answer="\n".join(lines)) if is_passed else result
         answer = "This shows no fix. Search for longer, or start a new search."
-        missed = gap(FindingKind.NOT_CHECKED, checked.why_untested())
+        missed = gap(Kind.NOT_CHECKED, checked.why_untested())
         if result.findings_of("suspect"):  # a sign of a defect matters more than a missed step
             return replace(result, answer=answer).with_findings([*result.findings, missed])
         return replace(

@@ -4,9 +4,10 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Final
 
+from gong.findings import Finding, Kind
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.evidence import operation_check
-from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.search.gaps import gap
 
 _SUCCESSES_MIN: Final = 100
@@ -35,7 +36,7 @@ class Successes:
         self._runs += 1
         self._total += result.ok
         self._was_starved |= is_starved(result)
-        lacking = [each.subject for each in result.findings if each.kind == FindingKind.NO_SUCCESS]
+        lacking = [each.subject for each in result.findings if each.kind == Kind.NO_SUCCESS]
         # A refused lock is a response, so its check has run although it has not succeeded.
         self._checks |= result.checks.keys() - map(operation_check, lacking)
         self._lacking.update(lacking)
@@ -51,17 +52,17 @@ class Successes:
         """The highest number of runs that any kind of operation has had without ever succeeding."""
         return max(self._lacking.values(), default=0)
 
-    def why_too_few(self, *, has_whole_round: bool) -> Found | None:
+    def why_too_few(self, *, has_whole_round: bool) -> Finding | None:
         """Return the reason for which the search cannot pass, if there is one."""
         for f, runs in self._lacking.most_common(1):
             # A short search may end just after the first, sparse run of a further workload.
             if has_whole_round or runs > 1 or runs == self._runs:
                 text = f"too quiet: no {f} succeeded in {count_of(runs, 'run')}"
-                return gap(FindingKind.NO_SUCCESS, text, f)
+                return gap(Kind.NO_SUCCESS, text, f)
         if self._was_starved and self._total < _SUCCESSES_MIN:
             text = (
                 f"too quiet: only {count_of(self._total, 'operation')} succeeded, and a busy loop "
                 "makes the runs costly; let that loop sleep, or search for longer"
             )
-            return gap(FindingKind.TOO_QUIET, text)
+            return gap(Kind.TOO_QUIET, text)
         return None

@@ -7,10 +7,9 @@ from math import inf
 from pathlib import Path
 from typing import Any, Final
 
-from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.harness.cluster.log_excerpt import LastWords
+from gong.findings import Finding, Kind, Level
 from gong.harness.diagnosis.fingerprint import Fingerprint
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
@@ -32,13 +31,7 @@ from gong.harness.run.checks.coverage import SPECIAL_FAULTS, maintenance_subject
 from gong.harness.run.checks.history import NOTHING_TO_CHECK
 from gong.harness.run.checks.progress import PROMISE
 from gong.harness.run.job import Allowance
-from gong.harness.run.result import (
-    CheckState,
-    FindingKind,
-    Found,
-    RunResult,
-    Searched,
-)
+from gong.harness.run.result import CheckState, RunResult, Searched
 from gong.harness.run.round_lines import percent, rough_cost
 from gong.harness.run.set_up.producing import SET_UP_PREFIX
 from gong.harness.run.stored.directory import RunDirectory
@@ -60,7 +53,7 @@ _MEASURED_MAX: Final = 200
 _EMPTY_RUNS_MAX: Final = 4
 """A search gives up after this many runs if all of them were empty. A run is empty if
 one kind of operation never succeeded in it, or a service never worked."""
-_SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
+_SIGNS_OF_EMPTY: Final = (Kind.NO_SUCCESS, Kind.NEVER_WORKED)
 _RUNS_MIN: Final = 10
 """A pass with fewer runs gets a note. A search has about so many kinds of run."""
 _OWED_MIN: Final = 4
@@ -132,7 +125,7 @@ class Tally:
     """The highest CPU time of a run that has passed."""
     _sizes: set[int] = field(default_factory=set)
     _checks: dict[str, CheckState] = field(default_factory=dict)
-    _owed: dict[tuple[str, str], tuple[Found, int]] = field(default_factory=dict)
+    _owed: dict[tuple[str, str], tuple[Finding, int]] = field(default_factory=dict)
     """The gaps that runs have left to the search, each with the number of those runs."""
     _always: set[tuple[str, str]] | None = None
     """The kinds and subjects of the findings that every run which passed has had."""
@@ -343,15 +336,15 @@ class Tally:
     def _add_notes(self, result: RunResult) -> None:
         """Keep a note about an untested fault, role or check only until another run tests it."""
 
-        def subjects(kind: FindingKind) -> list[str]:
+        def subjects(kind: Kind) -> list[str]:
             return [each.subject for each in result.findings if each.kind == kind]
 
-        self._fully_tested |= result.faults.keys() - subjects(FindingKind.FAULT_GAP)
+        self._fully_tested |= result.faults.keys() - subjects(Kind.FAULT_GAP)
         self._fully_tested.update(map(maintenance_subject, result.maintained))
-        if PROMISE in subjects(FindingKind.REMARK):
+        if PROMISE in subjects(Kind.REMARK):
             self._fully_tested.add(PROMISE)
         self._calls += filter(None, [result.calls])
-        roles = {*subjects(FindingKind.UNUSED_ROLE)}
+        roles = {*subjects(Kind.UNUSED_ROLE)}
         self._never_used = roles if self._never_used is None else self._never_used & roles
         names = {(each.kind, each.subject) for each in result.findings}
         self._always = names if self._always is None else self._always & names
@@ -360,39 +353,39 @@ class Tally:
         self._checks = result.checks | self._checks
         self._checks |= {name: state for name, state in result.checks.items() if state != "skipped"}
         notes = [each for each in result.findings if each.is_prominent or each.untested]
-        self._remarks.add(result, (n for n in notes if n.kind != FindingKind.UNTRIED_CALLS))
+        self._remarks.add(result, (n for n in notes if n.kind != Kind.UNTRIED_CALLS))
         self._remarks.forget(self._is_disproved)
 
-    def _is_disproved(self, note: Found) -> bool:
+    def _is_disproved(self, note: Finding) -> bool:
         if note.left_undecided:
             return False
         match note.kind:
-            case FindingKind.FAULT_GAP | FindingKind.NO_PROGRESS:
+            case Kind.FAULT_GAP | Kind.NO_PROGRESS:
                 return note.subject in self._fully_tested
-            case FindingKind.UNUSED_ROLE:
+            case Kind.UNUSED_ROLE:
                 return note.subject not in (self._never_used or ())
-            case FindingKind.SKIPPED_CHECK:
+            case Kind.SKIPPED_CHECK:
                 return self._checks.get(note.subject) != "skipped"
-            case FindingKind.NO_SUCCESS:
+            case Kind.NO_SUCCESS:
                 return self._successes.includes(note.subject)
             case _:
                 return False
 
-    def _is_open(self, owed: Found) -> bool:
+    def _is_open(self, owed: Finding) -> bool:
         """Return whether no run has made up for a gap. Only some gaps show in what others have done."""
-        if owed.subject and owed.kind != FindingKind.NO_RECOVERY:
+        if owed.subject and owed.kind != Kind.NO_RECOVERY:
             return not self._is_disproved(owed)
         return (owed.kind, owed.subject) in (self._always or ())
 
-    def gaps(self) -> Iterator[Found]:
+    def gaps(self) -> Iterator[Finding]:
         """Yield what the test or the options ask for, and no run has done."""
         for (kind, subject), (found, runs) in self._owed.items():
             # A gap in a named fault suggests a mistake in the test. Others may be due to chance.
-            if self._is_open(found) and (runs >= _OWED_MIN or kind == FindingKind.FAULT_GAP):
+            if self._is_open(found) and (runs >= _OWED_MIN or kind == Kind.FAULT_GAP):
                 text = f"no run made up for this gap of {count_of(runs, 'run')}: {found.text}"
-                yield gap(FindingKind(kind), text, subject)
+                yield gap(Kind(kind), text, subject)
         if why := self.named.why_untested():
-            yield gap(FindingKind.TOO_QUIET, why)
+            yield gap(Kind.TOO_QUIET, why)
         rounds = self.rounds
         if few := self._successes.why_too_few(has_whole_round=bool(rounds and rounds.completed)):
             yield few
@@ -401,7 +394,7 @@ class Tally:
                 f"the search ran out of time before it had completed "
                 f"{count_of(rounds.wanted, 'round')}; raise its limit, or leave out --rounds"
             )
-            yield gap(FindingKind.INCOMPLETE_ROUNDS, text)
+            yield gap(Kind.INCOMPLETE_ROUNDS, text)
 
     def why_too_few_runs(self) -> str | None:
         """Return the note for a pass that rests on very few runs."""
@@ -409,14 +402,14 @@ class Tally:
             return None
         return f"this pass rests on only {count_of(passed, 'run')}; search for longer"
 
-    def _notes(self, places: Mapping[str | None, str]) -> Iterator[Found]:
+    def _notes(self, places: Mapping[str | None, str]) -> Iterator[Finding]:
         """Yield the notes of a search that no single run has decided."""
         if self.runs and not (self.faults or self.checks_fix):
             yield hint("no run injected a fault")
         if self._known.count == self.runs > 0:
             yield hint("every run had a known failure, which may have hidden others")
         if calls := untried_calls(self._calls):
-            yield calls.stored(LastWords())
+            yield calls.stored()
         yield from self._remarks.summed_up(places)
 
     def deciding_run(self) -> RunResult | None:
@@ -473,7 +466,7 @@ class Tally:
                 )
             return replace(
                 deciding, search=searched, known_failures=self._known.listed(places)
-            ).with_findings([*deciding.findings, *map(Found.note, notes)])
+            ).with_findings([*deciding.findings, *map(Finding.note, notes)])
         passed = self._latest.get("passed") or RunResult(outcome="undecided")
         # The runs of a stored failure inject faults without choosing them.
         choices = with_injected(self._choices, self.faults)
@@ -481,7 +474,7 @@ class Tally:
             if not choices.get(name := f"{RECIPE}: {recipe}", True):
                 del choices[name]
         problem = self.problem
-        found = [*self._notes(places), *map(Found.note, filter(None, [untried_note(choices)]))]
+        found = [*self._notes(places), *map(Finding.note, filter(None, [untried_note(choices)]))]
         sizes = count_of(passed.cluster_size, "node")
         if len(self._sizes) > 1:
             sizes = f"{min(self._sizes)} to {max(self._sizes)} nodes"
@@ -545,11 +538,11 @@ def _of_limit(used_s: float, limit_s: float) -> str:
     return f"{used_s:.0f} of {limit_s:g}" if used_s <= limit_s < inf else f"{used_s:.0f}"
 
 
-def _why_undecided(result: RunResult) -> Found:
+def _why_undecided(result: RunResult) -> Finding:
     """Return the reason of an undecided run, with the kind of the finding behind it."""
     deciding = next((each for each in result.findings if each.level != "note"), None)
-    found = deciding or Found(level="inconclusive", kind=FindingKind.CUT_SHORT.value)
-    return replace(found, text=str(result.reason), left_undecided=True, untested=UNSET)
+    found = deciding or Finding(level=Level.INCONCLUSIVE, kind=Kind.CUT_SHORT)
+    return replace(found, text=str(result.reason), left_undecided=True, untested="")
 
 
 def _lacked_only_a_target(result: RunResult) -> bool:
@@ -559,18 +552,18 @@ def _lacked_only_a_target(result: RunResult) -> bool:
     """
     reasons = [each for each in result.findings if each.level != "note"]
     return bool(reasons) and all(
-        (each.kind, each.subject) == (FindingKind.TOO_QUIET, SPECIAL_FAULTS) for each in reasons
+        (each.kind, each.subject) == (Kind.TOO_QUIET, SPECIAL_FAULTS) for each in reasons
     )
 
 
-def _gaps_of_idle_faults(result: RunResult) -> list[Found]:
+def _gaps_of_idle_faults(result: RunResult) -> list[Finding]:
     """Return what a run has not tested, if it is undecided only because its faults had no effect.
 
     That is no mistake of the test: a server that never syncs, for example, has no sync to delay.
     """
     reasons = [each for each in result.findings if each.level != "note"]
-    gaps = [each for each in result.findings if each.kind == FindingKind.FAULT_GAP]
-    is_too_quiet = {each.kind for each in reasons} == {FindingKind.TOO_QUIET}
+    gaps = [each for each in result.findings if each.kind == Kind.FAULT_GAP]
+    is_too_quiet = {each.kind for each in reasons} == {Kind.TOO_QUIET}
     # A finding without `untested` suggests a mistake in the test.
     if not is_too_quiet or not all(each.untested for each in (*reasons, *gaps)):
         return []
@@ -584,27 +577,27 @@ def _was_cut_short_as_known(result: RunResult) -> bool:
 
 def _is_costly(result: RunResult) -> bool:
     """Return whether the search has ended a run for its cost, which says nothing about the test."""
-    return any(each.kind == FindingKind.COSTLY_RUN for each in result.findings)
+    return any(each.kind == Kind.COSTLY_RUN for each in result.findings)
 
 
 def _suspicion(result: RunResult) -> int:
     """Rank an undecided run by how likely it hides a bug. It is 0 if the run has only tested little."""
     found = {each.kind: each for each in result.findings if each.level != "note"}
-    if FindingKind.UNCONFIRMED in found:
+    if Kind.UNCONFIRMED_VIOLATION in found:
         return 4
     if found and result.findings[0].level == "suspect":
         return 3
     if _is_costly(result) and any(each.level in {"failure", "suspect"} for each in found.values()):
         return 3
-    check = found.get(FindingKind.NOT_CHECKED)
+    check = found.get(Kind.NOT_CHECKED)
     if check and check.subject != NOTHING_TO_CHECK and result.findings[0].level == "inconclusive":
         return 2
-    return 1 if FindingKind.HUNG_RUN in found else 0
+    return 1 if Kind.HUNG_RUN in found else 0
 
 
 def _as_retried(result: RunResult, retry: Retry) -> RunResult:
     """Leave out what a single replay says about itself, because `retry` sums that up."""
-    kinds = {FindingKind.NOT_REACHED, FindingKind.REPLAY_DIVERGED}
+    kinds = {Kind.NOT_REACHED, Kind.REPLAY_DIVERGED}
     return replace(
         result,
         answer=retry.comparison(result) if result.outcome == "failed" else None,

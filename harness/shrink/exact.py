@@ -13,6 +13,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.findings import Kind
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.attribution import set_up_of
 from gong.harness.diagnosis.failure import locate_failure
@@ -22,7 +23,7 @@ from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import visible
 from gong.harness.report import write_run_report
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import (
     CHANGES,
     Changes,
@@ -208,7 +209,7 @@ class ExactShrinking:
 def _is_trustworthy(result: RunResult, changes: Changes | None) -> bool:
     """Return whether a candidate's failure is a bug. Without its requests, a system may seem down or wrong."""
     has_all_requests = changes is None or changes.kept is None
-    return has_all_requests or result.findings[0].kind == FindingKind.VIOLATION
+    return has_all_requests or result.findings[0].kind == Kind.VIOLATION
 
 
 def _size(parts: Parts) -> dict[str, Any]:

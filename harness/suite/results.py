@@ -14,8 +14,9 @@ from typing import Final, get_args
 from msgspec import Struct
 from msgspec.structs import asdict
 
+from gong.findings import Outcome
 from gong.harness.report.remarks import Label, Remark, remarks_of
-from gong.harness.run.result import CODES, Outcome
+from gong.harness.run.result import CODES
 from gong.harness.suite.definition import Cell, Scalar
 
 OUTCOMES: Final = tuple(CODES)

@@ -25,12 +25,13 @@ import trio
 from msgspec.structs import replace
 
 from gong.checker.budget import parallel_jobs
+from gong.findings import Finding, Kind, Level
 from gong.harness.concurrency.shared_cache import contents_of, open_cache
 from gong.harness.errors import InputError
 from gong.harness.exit_codes import ERROR_PREFIX, ExitCode
 from gong.harness.files.full_disk import FULL, require_space
 from gong.harness.run.job import Job
-from gong.harness.run.result import FindingKind, Found, RunResult
+from gong.harness.run.result import RunResult
 
 _PROGRAM: Final = "gong.harness.workers.worker"
 CHECKING: Final = b"c"
@@ -131,8 +132,8 @@ class _Worker:
         last = " ".join(errors.strip().splitlines()[-2:])
         reason = f"exit status {status}: {last}"
         # The kernel may have killed it in a check that needed too much memory.
-        kind = FindingKind.NOT_CHECKED if status < 0 else FindingKind.CUT_SHORT
-        found = Found(level="inconclusive", kind=kind.value, text=reason)
+        kind = Kind.NOT_CHECKED if status < 0 else Kind.CUT_SHORT
+        found = Finding(level=Level.INCONCLUSIVE, kind=kind.value, text=reason)
         return RunResult(outcome="undecided", reason=reason, findings=[found])
 
 

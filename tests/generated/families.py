@@ -4,7 +4,8 @@ import re
 from dataclasses import replace
 from random import Random
 
-from gong.harness.run.result import FindingKind, RunResult
+from gong.findings import Kind
+from gong.harness.run.result import RunResult
 from tests.generated.case import (
     BUSY,
     COMPOSED,
@@ -275,7 +276,7 @@ _WORDS = (
     *("invoke", "append", "history", "nemesis", "process", "clients", "client", "report"),
     *("orders", "broken", "always", "sometimes", "satisfied", "identical", "leader", "restart"),
     *("partition", "Content-Length", "HTTP/1.1", "exactly once", "000000", "xxxxxx", "127.0.0.1"),
-    *FindingKind,
+    *Kind,
     *(name for name in RunResult.__struct_encode_fields__ if len(name) >= 6),
 )
 """gong uses these words itself, and a user may have chosen one as a password."""

@@ -9,15 +9,15 @@ from itertools import islice
 from textwrap import indent
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind as FindingKind, Level
 from gong.harness.applications.antithesis.commands import Command, Kind, drivers_among, of_kind
 from gong.harness.applications.antithesis.running import TIMED_OUT, ending_of, launch_of, remedy_for
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import visible
 from gong.harness.run.checks.evidence import Evidence, operation_check
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.hangs import calm_since
-from gong.harness.run.result import FindingKind, Found
 from gong.harness.workloads.effects import Violation
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
@@ -66,7 +66,7 @@ def suspects_for(assertion: Assertion, operations: Sequence[Operation]) -> list[
     ]
 
 
-def reporters_of_failures(run: EndedRun, findings: Sequence[Found]) -> Iterator[str]:
+def reporters_of_failures(run: EndedRun, findings: Sequence[Finding]) -> Iterator[str]:
     """Yield lines that name the commands behind each assertion that has failed the run."""
     failed = {
         (each.subject, each.time) for each in findings if each.kind == FindingKind.BROKEN_ASSERTION

@@ -18,6 +18,7 @@ from typing import Final
 
 import trio
 
+from gong.findings import Kind as FindingKind
 from gong.harness.applications.antithesis.commands import Command, Kind, drivers_among, of_kind
 from gong.harness.applications.antithesis.load import Pace, load_of, request_for
 from gong.harness.applications.antithesis.stack import TemplateStack, quiet_requests
@@ -37,7 +38,6 @@ from gong.harness.run.phases.adapter_end import collect_ends
 from gong.harness.run.phases.adapter_healing import node_down, wait_healthy
 from gong.harness.run.phases.cluster_run import ClusterRun
 from gong.harness.run.phases.load import play_load
-from gong.harness.run.result import FindingKind
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.streams import stream

@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec import structs
 
+from gong.findings import Finding, Kind as FindingKind, Level
 from gong.harness.applications.antithesis.checks import (
     check_commands,
     evidence_of_commands,
@@ -25,8 +26,8 @@ from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, varian
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.evidence import Evidence
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.checks.findings import EndedRun
+from gong.harness.run.result import RunResult
 from gong.harness.run.system_under_test import RunContext, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream

@@ -6,12 +6,12 @@ from math import inf
 from signal import Signals
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.cluster.fatal_signals import CRASHES
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.formatting.plurals import times
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.hangs import calm_since
-from gong.harness.run.result import FindingKind
 from gong.harness.timeline.faults import Fault
 from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.validity import has_succeeded
@@ -31,8 +31,8 @@ _CRASHES: Final = {
 """A shell reports the signal of its child in the second form. C++ and .NET abort at any uncaught
 error, such as a lost database, so a service that is meant to be restarted may do that after a fault."""
 _KINDS: Final = {
-    Level.INCONCLUSIVE: FindingKind.NEVER_WORKED,
-    Level.SUSPECT: FindingKind.SERVER_EXITED,
+    Level.INCONCLUSIVE: Kind.NEVER_WORKED,
+    Level.SUSPECT: Kind.SERVER_EXITED,
 }
 
 
@@ -58,7 +58,7 @@ def check_refusals(run: EndedRun) -> Iterator[Finding]:
                 f"{len(sent):,} requests of {f} succeeded{since}; the most common error was "
                 f"{errors.most_common(1)[0][0]}",
                 UNLESS_FAILED,
-                kind=FindingKind.NO_SUCCESS if is_empty else FindingKind.TOO_QUIET,
+                kind=Kind.NO_SUCCESS if is_empty else Kind.TOO_QUIET,
                 subject=f,
             )
 
@@ -73,7 +73,7 @@ def check_services(run: EndedRun) -> Iterator[Finding]:
             suspect, faults, since=run.timeline.timings.calls[0], until=until
         ):
             level, text = found
-            kind = FindingKind.UNUSED_ROLE if suspect.is_silent else FindingKind.HINT
+            kind = Kind.UNUSED_ROLE if suspect.is_silent else Kind.HINT
             kind = _KINDS.get(level, kind)
             yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=suspect.role)
 
@@ -85,7 +85,7 @@ def check_roles(run: EndedRun) -> Iterator[Finding]:
             Level.NOTE,
             f"no service connected to {role}, so faults there test nothing; check that the "
             f"application reads the variable or the argument that holds {{{role}.url}}",
-            kind=FindingKind.UNUSED_ROLE,
+            kind=Kind.UNUSED_ROLE,
             subject=role,
         )
 
@@ -98,7 +98,7 @@ def _crash_of(suspect: Suspect, faults: Sequence[Fault]) -> Finding | None:
                 f"{suspect.name} crashed with status {status} ({_CRASHES[status]}), and gong "
                 f"restarted it: {suspect.last_words}"
             )
-            kind = FindingKind.SERVER_EXITED
+            kind = Kind.SERVER_EXITED
             return Finding(Level.FAILURE, text, kind=kind, subject=f"status {status}")
     return None
 

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from gong.findings import Finding, Kind as FindingKind, Level
 from gong.harness.applications.recipes import FOR_STACKS
 from gong.harness.applications.run.checks import check_refusals, check_roles, check_services
 from gong.harness.applications.run.phases import StackRun
@@ -20,9 +21,9 @@ from gong.harness.formatting.secret_values import Variable
 from gong.harness.planning.faults import OF_PACKETS
 from gong.harness.planning.options import PartialOptions, RunOptions, Stage
 from gong.harness.run.checks.calls import check_calls
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.factories.adapter import Adapted
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.system_under_test import ReusableSetUp, RunContext, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED

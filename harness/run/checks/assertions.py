@@ -4,13 +4,13 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
 from gong.harness.cluster.client_assertions import is_sdk_unknown
 from gong.harness.cluster.log_excerpt import WIDTH_MAX
 from gong.harness.formatting.plurals import count_of
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.declarations import patterns_in
-from gong.harness.run.result import FindingKind
 from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
 
@@ -29,13 +29,13 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
                 f"gong may have missed assertions of {each.node}, whose SDK output has a line that "
                 f"gong cannot read: {each.details[:80]!r}. If the node has several processes, give "
                 "each its own file; see docs/running/assertions.md",
-                kind=FindingKind.UNREAD_ASSERTIONS,
+                kind=Kind.UNREAD_ASSERTIONS,
             )
     if is_sdk_unknown():
         yield Finding(
             Level.INCONCLUSIVE,
             "gong cannot read the assertions of clients with this version of the Antithesis SDK",
-            kind=FindingKind.UNREAD_ASSERTIONS,
+            kind=Kind.UNREAD_ASSERTIONS,
         )
     faults = run.timeline.faults if broken else []
     known = patterns_in(run.options.known_failures)
@@ -45,7 +45,7 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
             yield Finding(
                 Level.FAILURE,
                 f"broken assertion: {_describe(failed, run.timeline.timings.calls)}",
-                kind=FindingKind.BROKEN_ASSERTION,
+                kind=Kind.BROKEN_ASSERTION,
                 subject=message,
                 time=int(failed[0].time),
             )
@@ -54,7 +54,7 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
             yield Finding(
                 Level.NOTE,
                 f"{excuses[reports[0]]}: {text}",
-                kind=FindingKind.BROKEN_ASSERTION,
+                kind=Kind.BROKEN_ASSERTION,
                 subject=message,
             )
     if messages := {each.message for each in run.assertions if each.result != "unreadable"}:

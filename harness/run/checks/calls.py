@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
+from gong.findings import Finding, Kind, Level
 from gong.harness.formatting.plurals import count_of
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind
+from gong.harness.run.checks.findings import EndedRun
 
 _CALLS_SHOWN: Final = 5
 
@@ -46,6 +46,6 @@ def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> Finding | None
         Level.NOTE,
         "\n    ".join(lines),
         ["passed"],
-        kind=FindingKind.UNTRIED_CALLS,
+        kind=Kind.UNTRIED_CALLS,
         untested=f"faults at {len(untried)} of {total}",
     )

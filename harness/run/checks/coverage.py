@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.checker.doubts import DoubtKind
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
 from gong.harness.cluster.network.interface import Ability
@@ -17,16 +17,8 @@ from gong.harness.faults.traits import Need, Placement, Traits
 from gong.harness.formatting.plurals import times
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.failovers import check_failovers
-from gong.harness.run.checks.findings import (
-    UNLESS_FAILED,
-    EndedRun,
-    Finding,
-    Level,
-    findings,
-    hints,
-)
+from gong.harness.run.checks.findings import EndedRun, findings, hints
 from gong.harness.run.checks.unexpected_replies import check_unexpected_replies
-from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.timeline.bands import node_number
@@ -77,7 +69,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         is_own_choice = run.is_in_search and not options.named_faults
         is_gap = is_own_choice and too_light == _why_none_had_effect(options, stats)
         untested = "faults that had no effect" if is_gap else ""
-        kind = FindingKind.TOO_QUIET
+        kind = Kind.TOO_QUIET
         yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=subject, untested=untested)
     yield from _gaps(run)
     is_meant = options.vary or options.test == PYTEST or options.is_maelstrom_test
@@ -87,9 +79,9 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
             "no fault was injected, so this run does not show that the system tolerates faults; "
             "pass --faults all to inject many kinds of fault",
             outcomes=["passed"],
-            kind=FindingKind.TOO_QUIET,
+            kind=Kind.TOO_QUIET,
         )
-    yield from findings(Level.NOTE, stats.points.notes, kind=FindingKind.COVERAGE)
+    yield from findings(Level.NOTE, stats.points.notes, kind=Kind.COVERAGE)
     yield from hints(stats.points.warnings)
     if run.is_violated and stats.had(Need.CLOCK) and not options.virtual_time:
         yield Finding(Level.NOTE, UNHANDLED_CALLS)
@@ -115,7 +107,7 @@ def _gaps(run: EndedRun) -> Iterator[Finding]:
     yield from (*gaps, *gaps_in_effects(options, stats, run.more_time), *_unreached(run))
     for at, why in stats.missed.items():
         text = advised(why, run.more_time)
-        kind = FindingKind.NOT_REACHED
+        kind = Kind.NOT_REACHED
         yield Finding(run.level_of_gap, text, UNLESS_FAILED, kind=kind, subject=at)
 
 
@@ -126,7 +118,7 @@ def _without_success(run: EndedRun) -> Iterator[Finding]:
     """
     if run.observed.problem and not run.history.operations:
         return  # the load has not begun
-    doubts = {d.subject: d.text for d in run.checked.doubts if d.kind is DoubtKind.NO_SUCCESS}
+    doubts = {d.subject: d.text for d in run.checked.doubts if d.kind is Kind.NO_SUCCESS}
     # Unlike the checker, the run knows what the user asked for, however rarely it was sent.
     reasons = {
         f: doubts.get(f) or too_few_successes(run.history.operations, [f])
@@ -136,9 +128,9 @@ def _without_success(run: EndedRun) -> Iterator[Finding]:
     served = {is_read(f) for f, why in reasons.items() if not why}
     for f, why in reasons.items():
         if why and run.is_in_search and is_read(f) in served:
-            yield Finding(Level.NOTE, why, UNLESS_FAILED, kind=FindingKind.NO_SUCCESS, subject=f)
+            yield Finding(Level.NOTE, why, UNLESS_FAILED, kind=Kind.NO_SUCCESS, subject=f)
         elif why:
-            yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NO_SUCCESS, subject=f)
+            yield Finding(Level.INCONCLUSIVE, why, kind=Kind.NO_SUCCESS, subject=f)
 
 
 def _unreached(run: EndedRun) -> Iterator[Finding]:
@@ -153,7 +145,7 @@ def _unreached(run: EndedRun) -> Iterator[Finding]:
     ):
         faults = [name for name, kind in kinds.items() if kind and any(map(is_needed, kind.needs))]
         level = run.level_of_gap_in(faults)
-        yield from findings(level, texts, UNLESS_FAILED, kind=FindingKind.FAULT_GAP)
+        yield from findings(level, texts, UNLESS_FAILED, kind=Kind.FAULT_GAP)
 
 
 def _has_only_special_faults(options: RunOptions) -> bool:
@@ -218,9 +210,7 @@ def gaps_in_effects(options: RunOptions, stats: Injected, more_time: str) -> lis
         elif errors := stats.errors.get(name):
             remarks.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
     caveats = {name: advised(each, more_time) for name, each in stats.caveats.items()}
-    absent = findings(
-        Level.SUSPECT, [caveats.pop(NOT_REJOINED, None)], kind=FindingKind.NO_RECOVERY
-    )
+    absent = findings(Level.SUSPECT, [caveats.pop(NOT_REJOINED, None)], kind=Kind.NO_RECOVERY)
     return [*gaps, *absent, *hints([*remarks, *caveats.values()], UNLESS_FAILED)]
 
 
@@ -250,7 +240,7 @@ def maintenance_subject(name: str) -> str:
 
 
 def _gap_in(fault: str, text: str, untested: str, level: Level = Level.NOTE) -> Finding:
-    kind = FindingKind.FAULT_GAP
+    kind = Kind.FAULT_GAP
     return Finding(level, text, UNLESS_FAILED, kind=kind, subject=fault, untested=untested)
 
 

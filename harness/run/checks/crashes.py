@@ -3,12 +3,12 @@
 from collections.abc import Iterator, Sequence
 from signal import SIGKILL
 
+from gong.findings import Finding, Kind, Level
 from gong.harness.cluster.fatal_signals import CRASHES, FatalSignal, read_fatal_signals
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import quoting
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind
+from gong.harness.run.checks.findings import EndedRun
 
 
 def check_crashes(run: EndedRun) -> Iterator[Finding]:
@@ -28,7 +28,7 @@ def check_crashes(run: EndedRun) -> Iterator[Finding]:
             f"process of {', '.join(nodes)} shows only if a log mentions it. In virtual time, gong "
             "sees every process.",
             ["passed"],
-            kind=FindingKind.COVERAGE,
+            kind=Kind.COVERAGE,
             untested="crashes of child processes",
         )
 
@@ -50,7 +50,7 @@ def _unexplained_exits(run: EndedRun) -> Iterator[Finding]:
             Level.INCONCLUSIVE if is_full else Level.FAILURE,
             f"{each.node} exited with status {each.status} during a {faults[0].name} that affected "
             f"no disk I/O{doubt}: {each.text}",
-            kind=FindingKind.SERVER_EXITED,
+            kind=Kind.SERVER_EXITED,
             subject=f"status {each.status}",
             time=each.noticed,
         )
@@ -85,10 +85,10 @@ def _finding(group: Sequence[FatalSignal], level: Level, run: EndedRun) -> Findi
     if level is Level.NOTE:
         why = ", while its disk was failing" if first.name in CRASHES else ""
         text = f"The {text}{why if first.is_own else '; another process had sent that signal'}."
-        return Finding(level, text, kind=FindingKind.COVERAGE)
+        return Finding(level, text, kind=Kind.COVERAGE)
     words = excerpt(run.directory.path / "logs" / f"{first.node}.log")
     text = f"crash: the {text}{quoting(words)}"
-    return Finding(level, text, kind=FindingKind.CRASH, subject=first.name, time=first.time)
+    return Finding(level, text, kind=Kind.CRASH, subject=first.name, time=first.time)
 
 
 def _when(time: int, run: EndedRun) -> str:

@@ -9,13 +9,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from gong.checker import Invalid, NotLinearizable, Undecided
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
-from gong.harness.run.result import CheckState, FindingKind
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
+from gong.harness.run.checks.findings import EndedRun
+from gong.harness.run.result import CheckState
 from gong.history import Outcome
 
 FINAL_READS: Final = "the final reads"
 _WORST_FIRST: Final[tuple[CheckState, ...]] = ("failed", "passed", "skipped")
-_ABOUT_OPERATIONS: Final = (FindingKind.HUNG, FindingKind.NO_RECOVERY)
+_ABOUT_OPERATIONS: Final = (Kind.HUNG, Kind.NO_RECOVERY)
 
 
 class Evidence(NamedTuple):
@@ -47,12 +48,12 @@ def evidence_of(run: EndedRun, found: Sequence[Finding]) -> Iterator[Evidence]:
         yield Evidence(operation_check(f), "passed")
     for f in _accused(run, failures):
         yield Evidence(operation_check(f), "failed")
-    broken = {each.subject for each in failures if each.kind is FindingKind.BROKEN_ASSERTION}
+    broken = {each.subject for each in failures if each.kind is Kind.BROKEN_ASSERTION}
     for each in run.assertions:
         if each.is_evaluated and (each.result == "held" or each.message in broken):
             state: CheckState = "failed" if each.message in broken else "passed"
             yield Evidence(f'the assertion "{each.message}"', state)
-    matched = {each.subject for each in failures if each.kind is FindingKind.LOG_PATTERN}
+    matched = {each.subject for each in failures if each.kind is Kind.LOG_PATTERN}
     for pattern in run.log_patterns:
         yield Evidence(f"the log pattern {pattern}", "failed" if pattern in matched else "passed")
 
@@ -91,4 +92,4 @@ def skipped_checks(evidence: Sequence[Evidence], level: Level) -> Iterator[Findi
     for check, _, why in evidence:
         if states[check] == "skipped":
             text = f"{check} did not run to its end, because {why}"
-            yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.SKIPPED_CHECK, subject=check)
+            yield Finding(level, text, UNLESS_FAILED, kind=Kind.SKIPPED_CHECK, subject=check)

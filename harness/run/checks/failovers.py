@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.faults.interface import Kill
 from gong.harness.formatting.text import name_text
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, hints
-from gong.harness.run.result import FindingKind
+from gong.harness.run.checks.findings import EndedRun, hints
 from gong.harness.timeline.bands import NUMBERED_SHARD
 from gong.harness.timeline.failovers import Failover, never_failed_over
 from gong.harness.timeline.figures import Figures
@@ -56,7 +56,7 @@ def check_failovers(run: EndedRun) -> Iterator[Finding]:
             level = Level.SUSPECT
         else:  # the system has served, so the adapter's `leads` may only have missed the election
             level = Level.INCONCLUSIVE if missing[0] in never else Level.NOTE
-        yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.NO_FAILOVER, subject=name)
+        yield Finding(level, text, UNLESS_FAILED, kind=Kind.NO_FAILOVER, subject=name)
 
 
 def _is_named_kill_without_election(run: EndedRun, failover: Failover) -> bool:
@@ -78,7 +78,7 @@ def check_isolated_leaders(run: EndedRun) -> Iterator[Finding]:
             "could not show; if the clients use routers, declare those with `replicated_shards`"
         )
         level = run.level_of_gap_in(each.name for each in faults)
-        yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.FAULT_GAP)
+        yield Finding(level, text, UNLESS_FAILED, kind=Kind.FAULT_GAP)
 
 
 def check_shards(run: EndedRun) -> Iterator[Finding]:
@@ -98,7 +98,7 @@ def check_shards(run: EndedRun) -> Iterator[Finding]:
                 Level.INCONCLUSIVE if is_owed else Level.NOTE,
                 f"{name} never hit {place}; {run.more_time}",
                 UNLESS_FAILED,
-                kind=FindingKind.FAULT_GAP,
+                kind=Kind.FAULT_GAP,
                 subject=name,
                 untested=f"{name} on {place}",
             )

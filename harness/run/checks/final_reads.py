@@ -15,12 +15,12 @@ from gong.checker.follow_up.final_state import describe, may_hide_losses, missin
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.values import show
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.refusals import IF_LIMITED, predictions_of
 from gong.harness.run.observations import FinalReads
-from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access, Accesses
 from gong.harness.timeline.availability import Service
 from gong.harness.workloads.custom import model_of
@@ -67,7 +67,7 @@ def check_final_reads(run: EndedRun) -> Iterator[Finding]:
     options = replace(run.options, consistency=guarantee)
     history = _without(run.history, predicted_reads(run))
     for extent, subject, text in losses_in(history, reads, model, options):
-        kind = FindingKind.LOST_DATA
+        kind = Kind.LOST_DATA
         if extent is Extent.NOTHING:
             yield Finding(Level.NOTE, text, kind=kind, subject=subject)
         elif run.options.expect_losses:
@@ -145,7 +145,7 @@ def _unread(run: EndedRun) -> Iterator[Finding]:
                 "no final reads, so lost data or a server that hangs would go unnoticed; pass "
                 "`final=` to gong.Workload"
             )
-            kind = FindingKind.LOST_DATA
+            kind = Kind.LOST_DATA
             yield Finding(Level.NOTE, text, UNLESS_FAILED, kind=kind, subject="not read")
             return
 

@@ -9,10 +9,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.cluster.clients import NO_ANSWER
 from gong.harness.formatting.plurals import count_of
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.timeline.availability import Service
 from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.suspects import AFTERMATH_S
@@ -41,7 +41,7 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
     for f, hung in hung_requests(service, faults, run.timeline.repeated_outages_at).items():
         may_wait = has_model and not (workload and workload.accesses.is_read(f))
         if not may_wait and (text := _never_answered(hung, service, waits_s)):
-            yield Finding(Level.FAILURE, text, kind=FindingKind.HUNG, subject=f)
+            yield Finding(Level.FAILURE, text, kind=Kind.HUNG, subject=f)
             continue
         is_lasting = not service.serves_after(hung[-1].call_time)
         if len(hung) < _IN_REAL_TIME_MIN and not (is_virtual or is_lasting):
@@ -57,7 +57,7 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
         is_proven = is_virtual and must_respond and first.call_time < first_fault
         # Otherwise a busy machine, an election or a lock may explain the timeouts.
         level = Level.SUSPECT if is_proven or (is_lasting and not may_wait) else Level.NOTE
-        yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.HUNG, subject=f)
+        yield Finding(level, text, UNLESS_FAILED, kind=Kind.HUNG, subject=f)
 
 
 def _never_answered(

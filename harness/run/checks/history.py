@@ -5,6 +5,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
+from msgspec import structs
+
 from gong.checker import (
     Budget,
     CheckerError,
@@ -18,7 +20,6 @@ from gong.checker import (
 from gong.checker.budget import default_memory_limit_mb
 from gong.checker.doubting.coverage import without_success
 from gong.checker.doubting.survey import doubts_about
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.formal import check
 from gong.checker.input.guarantee_lists import OUTCOMES, guarantees, holds, rank, worst
 from gong.checker.input.suspect_answers import placeholders_as_values
@@ -27,17 +28,10 @@ from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable, Statistics, formal_verdict
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.errors import TooFewEffects, UserCodeError
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.checks.findings import (
-    UNLESS_FAILED,
-    Checked,
-    EndedRun,
-    Finding,
-    Level,
-    findings,
-    hints,
-)
+from gong.harness.run.checks.findings import Checked, EndedRun, findings, hints
 from gong.harness.run.checks.first_loss import first_loss
 from gong.harness.run.checks.invariants import (
     Unconfirmed,
@@ -48,7 +42,6 @@ from gong.harness.run.checks.invariants import (
 )
 from gong.harness.run.checks.mistakes import UPDATES, find_mistake
 from gong.harness.run.observations import Observed
-from gong.harness.run.result import FindingKind
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.timeline.fault_context import with_faults
 from gong.harness.user_code import compared_strings, with_place
@@ -82,7 +75,7 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
     yield from _doubts(run)
     if run.is_violated:
         is_own = run.checked.has_broken_invariant
-        kind = FindingKind.BROKEN_INVARIANT if is_own else FindingKind.VIOLATION
+        kind = Kind.BROKEN_INVARIANT if is_own else Kind.VIOLATION
         yield Finding(Level.VIOLATION, "", kind=kind)  # the counterexample explains it
         return
     why = run.verdict.reason if isinstance(run.verdict, Undecided) else None
@@ -91,10 +84,10 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
             Level.INCOMPLETE,
             f"the run stopped at an alarm ({alarm}) that the full check did not confirm: "
             f"{why or 'it found no violation'}",
-            kind=FindingKind.CUT_SHORT,
+            kind=Kind.CUT_SHORT,
         )
     is_broken = isinstance(run.verdict, Unconfirmed)
-    kind = FindingKind.UNCONFIRMED if is_broken else FindingKind.NOT_CHECKED
+    kind = Kind.UNCONFIRMED_VIOLATION if is_broken else Kind.NOT_CHECKED
     if isinstance(run.verdict, Undecided):
         has_results = run.timeline.timings.has(Outcome.OK).count(1) > 0
         is_empty = not is_broken and (not has_results or run.verdict.lacks_operations)
@@ -103,7 +96,7 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
     quiet = run.observed.healing.quiet
     if is_broken and quiet and quiet.ending == "no effect":
         # A search gives up if its first runs all have this kind of finding.
-        yield Finding(Level.INCONCLUSIVE, "no request had an effect", kind=FindingKind.NEVER_WORKED)
+        yield Finding(Level.INCONCLUSIVE, "no request had an effect", kind=Kind.NEVER_WORKED)
     yield from hints([late_work(quiet)], ["passed"])
 
 
@@ -111,15 +104,12 @@ def _doubts(run: EndedRun) -> Iterator[Finding]:
     """Yield the checker's doubts, except those about which the run knows more than its history."""
     for doubt in run.checked.doubts:
         match doubt.kind:
-            case DoubtKind.NO_SUCCESS if doubt.subject in run.observed.load.asked:
+            case Kind.NO_SUCCESS if doubt.subject in run.observed.load.asked:
                 continue  # `check_coverage` also knows what was asked for and never sent
-            case DoubtKind.LOST_DATA if run.observed.final_reads or run.options.expect_losses:
+            case Kind.LOST_DATA if run.observed.final_reads or run.options.expect_losses:
                 continue  # `check_final_reads` knows that the system had time to catch up
             case _:
-                level = Level.SUSPECT if doubt.is_suspected_defect else Level.INCONCLUSIVE
-                yield Finding(
-                    level, doubt.text, UNLESS_FAILED, kind=doubt.kind, subject=doubt.subject
-                )
+                yield structs.replace(doubt, outcomes=UNLESS_FAILED)
 
 
 def check_run(
@@ -151,7 +141,7 @@ def check_run(
             verdict = with_faults(formal_verdict(by_model), history, model_used(workload, history))
             checked.guarantee = history.header.get("consistency") or "linearizable"
         # An invariant may compare the updates with the final state, although they have no results.
-        checked.doubts += (d for d in doubts if not (invariants and d.kind is DoubtKind.NO_RESULT))
+        checked.doubts += (d for d in doubts if not (invariants and d.kind is Kind.NO_RESULT))
         if isinstance(found, Undecided):
             checked.invariants_undecided = found.reason
             verdict = min(found, verdict, key=rank)
@@ -186,7 +176,7 @@ def model_used(workload: Workload | None, history: History) -> Model | None:
 
 def _check_with_model(
     workload: Workload | None, options: RunOptions, history: History, checked: Checked
-) -> tuple[Verdict, list[Doubt]]:
+) -> tuple[Verdict, list[Finding]]:
     model = find_model(history.header["model"]) if workload is None else model_of(workload)
     assert model is not None
     names = guarantees_of(options, history.header, model)
@@ -266,7 +256,7 @@ def _check_invariants(
         impossible = [text for f, text in absent.items() if f not in observed.start.client]
         if observed.start.client and impossible and len(impossible) == len(dict(compared)):
             text = f"{impossible[0]}, and neither has the client, so the invariant checks nothing"
-            checked.doubts.append(Doubt(DoubtKind.NO_RESULT, text, subject=name_of(invariant)))
+            checked.doubts.append(Finding.doubt(Kind.NO_RESULT, text, subject=name_of(invariant)))
         else:
             checked.hints += absent.values()
         if impossible:
@@ -276,7 +266,7 @@ def _check_invariants(
     try:
         gaps: list[str] = []
         verdict = try_each(invariants, warnings=gaps, held=checked.invariants)
-        checked.doubts += (Doubt(DoubtKind.UNCHECKED_RESULT, text) for text in gaps)
+        checked.doubts += (Finding.doubt(Kind.UNCHECKED_RESULT, text) for text in gaps)
         if typos and isinstance(verdict, Invalid):
             verdict = try_each(sound)
             if not isinstance(verdict, Invalid):

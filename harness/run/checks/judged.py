@@ -8,8 +8,7 @@ from collections.abc import Iterator
 
 from gong.checker import Undecided, Verdict
 from gong.checker.known.rest_of_history import Account
-from gong.harness.run.checks.findings import UNLESS_FAILED, Finding, Level
-from gong.harness.run.result import FindingKind
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.history import History
 
 
@@ -17,7 +16,7 @@ def check_judged(history: History, verdict: Verdict, rest: Account | None) -> It
     """List what no check has judged. `rest` is given if the test accepts the verdict's violation."""
     if isinstance(verdict, Undecided):  # the run cannot pass, and its reason says why
         return
-    total, kind = len(history.operations), FindingKind.UNJUDGED
+    total, kind = len(history.operations), Kind.UNJUDGED
     if (late := total - verdict.statistics.operations) > 0:
         text = f"{late:,} of {total:,} operations were not checked, because they came too late"
         yield Finding(Level.INCONCLUSIVE, f"{text}; stop all clients first", kind=kind)

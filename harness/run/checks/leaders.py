@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator
 
+from gong.findings import Finding, Kind, Level
 from gong.harness.cluster.rivals import LASTING_S, Rivals
 from gong.harness.formatting.text import name_text
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind
+from gong.harness.run.checks.findings import EndedRun
 
 
 def check_leaders(run: EndedRun) -> Iterator[Finding]:
@@ -15,7 +15,7 @@ def check_leaders(run: EndedRun) -> Iterator[Finding]:
         by_shard.setdefault(each.shard, each)
     for rivals in by_shard.values():
         level, text = _described(rivals, expects_losses=run.options.expect_losses)
-        yield Finding(level, text, kind=FindingKind.TWO_LEADERS, time=rivals.time)
+        yield Finding(level, text, kind=Kind.TWO_LEADERS, time=rivals.time)
 
 
 def _described(rivals: Rivals, *, expects_losses: bool) -> tuple[Level, str]:

@@ -6,14 +6,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 from pathlib import Path
 
+from gong.findings import Finding, Kind, Level
 from gong.harness.cluster.crash_signs import SANITIZER, TRACEBACK, Sign
 from gong.harness.cluster.log_findings import OF_COMMANDS, LogFinding, scan_logs
 from gong.harness.cluster.roles import MIGRATE
 from gong.harness.files.log_times import read_arrivals
 from gong.harness.formatting.plurals import times
-from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import EndedRun, findings
 from gong.harness.run.declarations import declarations_in, patterns_in
-from gong.harness.run.result import FindingKind
 from gong.harness.timeline.faults import Fault
 
 
@@ -31,7 +31,7 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
     for found in sorted(logged, key=lambda each: not each.fails):
         quotes = {found.log: "\n    ".join(found.quote)}
         if found.fails:
-            kind, pattern = FindingKind.LOG_PATTERN, found.pattern
+            kind, pattern = Kind.LOG_PATTERN, found.pattern
             yield Finding(
                 Level.FAILURE, f"log pattern: {found}", kind=kind, subject=pattern, quotes=quotes
             )
@@ -39,24 +39,24 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             continue
         elif found.during:
             if not run.topology.errors_spread:
-                yield Finding(Level.NOTE, str(found), kind=FindingKind.ERROR_IN_FAULT)
+                yield Finding(Level.NOTE, str(found), kind=Kind.ERROR_IN_FAULT)
         elif _is_quoted(found, run):
             continue
         elif found.is_dead_thread or found.is_crash:
-            kind = FindingKind.SANITIZER if found.what == SANITIZER else FindingKind.CRASH
-            kind = FindingKind.DEAD_THREAD if found.is_dead_thread else kind
+            kind = Kind.SANITIZER if found.what == SANITIZER else Kind.CRASH
+            kind = Kind.DEAD_THREAD if found.is_dead_thread else kind
             text = f"{kind}: {found}"
             yield Finding(Level.FAILURE, text, kind=kind, subject=found.exception, quotes=quotes)
         else:  # the server may have handled the error
             text = (
                 f"{found}{_after_first_fault(found, logged) if run.topology.errors_spread else ''}"
             )
-            yield Finding(Level.NOTE, text, kind=FindingKind.LOGGED_ERROR, subject=found.exception)
+            yield Finding(Level.NOTE, text, kind=Kind.LOGGED_ERROR, subject=found.exception)
     if run.topology.errors_spread:
         summary = _during_faults(
             [e for e in logged if e.during and not e.log.endswith(OF_COMMANDS)]
         )
-        yield from findings(Level.NOTE, [summary], kind=FindingKind.ERROR_IN_FAULT)
+        yield from findings(Level.NOTE, [summary], kind=Kind.ERROR_IN_FAULT)
 
 
 def _is_quoted(found: LogFinding, run: EndedRun) -> bool:

@@ -11,13 +11,13 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.faults.execution.progress import PATIENCE_S
 from gong.harness.faults.interface import BOUND_DEFAULT_S
 from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.formatting.plurals import count_of
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import EndedRun, findings
 from gong.harness.run.checks.refusals import predictions_of
-from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import Service, Stall
 from gong.harness.timeline.bands import node_number
@@ -26,7 +26,7 @@ from gong.harness.timeline.faults import CLIENTS, Fault
 from gong.harness.timeline.successes import operations_at
 from gong.history.analysis import NS_PER_MS, NS_PER_S
 
-_KIND: Final = FindingKind.NO_PROGRESS
+_KIND: Final = Kind.NO_PROGRESS
 PROMISE: Final = "the promise of progress"
 """The subject of the note that a run has tested the promise, and of the finding that it has not."""
 

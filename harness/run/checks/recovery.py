@@ -9,17 +9,17 @@ from dataclasses import replace
 from typing import Final
 
 from gong.checker.values import show
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import name_text
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.refusals import IF_LIMITED, Predictions, predictions_of
 from gong.harness.run.observations import Probed, Unserved
-from gong.harness.run.result import FindingKind
 from gong.harness.timeline.availability import Service
 from gong.harness.timeline.suspects import Suspect, describe
 from gong.history import Outcome
 
-_KIND: Final = FindingKind.NO_RECOVERY
+_KIND: Final = Kind.NO_RECOVERY
 _LEVELS: Final = {
     "broken": Level.FAILURE,
     "unclear": Level.SUSPECT,

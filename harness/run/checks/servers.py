@@ -4,18 +4,10 @@ from collections.abc import Iterator
 from math import inf
 from typing import Final
 
+from gong.findings import IF_FAILED, UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.run.checks.final_reads import predicted_reads
-from gong.harness.run.checks.findings import (
-    IF_FAILED,
-    UNLESS_FAILED,
-    EndedRun,
-    Finding,
-    Level,
-    findings,
-    hints,
-)
+from gong.harness.run.checks.findings import EndedRun, findings, hints
 from gong.harness.run.checks.refusals import IF_LIMITED, has_own_operations, predictions_of
-from gong.harness.run.result import FindingKind
 from gong.harness.timeline.availability import Overlong, Service
 from gong.harness.timeline.failovers import Failover, unconfirmed_delays
 from gong.harness.timeline.suspects import describe
@@ -31,13 +23,13 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
     if problem := run.observed.problem:
         # Stopping for lack of a success causes no failure, so a server's crash still fails the run.
         kind = run.observed.remarks.problem_kind
-        level = Level.INCONCLUSIVE if kind is FindingKind.NO_SUCCESS else Level.INCOMPLETE
+        level = Level.INCONCLUSIVE if kind is Kind.NO_SUCCESS else Level.INCOMPLETE
         yield Finding(level, problem, kind=kind, comes_first=level is Level.INCONCLUSIVE)
     if failure := run.observed.load.early_failure:
         ended = f"gong ended the load after {run.observed.load.load_s:.0f} s, because {failure}"
         yield Finding(Level.NOTE, f"{ended}. --full-length lets it go on.", IF_FAILED)
         text = f"{ended}, but the final check did not confirm that; pass --full-length"
-        yield Finding(Level.INCONCLUSIVE, text, ["undecided"], kind=FindingKind.CUT_SHORT)
+        yield Finding(Level.INCONCLUSIVE, text, ["undecided"], kind=Kind.CUT_SHORT)
     busy = run.observed.setting.busy
     if busy and not busy.is_hung and busy.cpu_s >= _BUSY_MIN_S and run.observed.healing.stuck:
         yield from hints([str(busy)])
@@ -45,7 +37,7 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
         yield Finding(
             Level.INCOMPLETE,
             f"the {run.topology.terms.client} has a bug: {'; '.join(defects)}",
-            kind=FindingKind.MISTAKE,
+            kind=Kind.MISTAKE,
         )
 
 
@@ -60,7 +52,7 @@ def check_servers(run: EndedRun) -> Iterator[Finding]:
             Level.FAILURE,
             text,
             reason="; ".join(exits),
-            kind=FindingKind.SERVER_EXITED,
+            kind=Kind.SERVER_EXITED,
             subject=statuses.get(text, ""),
         )
 
@@ -73,14 +65,14 @@ def _stuck(run: EndedRun) -> Finding:
             f"{stuck}. The model refuses these reads too, so they do not show whether "
             "the system has recovered; choose final reads that succeed"
         )
-        return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT)
+        return Finding(Level.INCONCLUSIVE, text, kind=Kind.CUT_SHORT)
     if (reads := run.observed.final_reads) and reads.doubt:
         text = f"{stuck}. {reads.doubt}. {IF_LIMITED}"
-        return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT, comes_first=True)
+        return Finding(Level.INCONCLUSIVE, text, kind=Kind.CUT_SHORT, comes_first=True)
     if doubt := _early_refusals(run):
         text = f"{stuck}\n    {doubt}"
-        return Finding(Level.INCONCLUSIVE, text, kind=FindingKind.CUT_SHORT, comes_first=True)
-    return Finding(Level.FAILURE, f"stuck: {stuck}", kind=FindingKind.STUCK)
+        return Finding(Level.INCONCLUSIVE, text, kind=Kind.CUT_SHORT, comes_first=True)
+    return Finding(Level.FAILURE, f"stuck: {stuck}", kind=Kind.STUCK)
 
 
 def _early_refusals(run: EndedRun) -> str:
@@ -145,12 +137,12 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
         return
     doubts = [service.without_success(limit_s), *unconfirmed_delays(service.failovers, limit_s)]
     doubts.append(service.possibly_overlong(limit_s))
-    yield from findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=FindingKind.UNAVAILABLE)
+    yield from findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=Kind.UNAVAILABLE)
     if is_suspect:  # without their shards, it is unknown whether these keys exceed the limit
         others = service.suspects()
         stopped = [s for s in service.suspects(under_faults_s=limit_s) if s not in others]
         texts = (f"{text}; --max-unavailable allows {limit_s:g} s" for _, text in describe(stopped))
-        yield from findings(Level.SUSPECT, texts, UNLESS_FAILED, kind=FindingKind.UNAVAILABLE)
+        yield from findings(Level.SUSPECT, texts, UNLESS_FAILED, kind=Kind.UNAVAILABLE)
 
 
 def _may_be_refused(run: EndedRun) -> bool:
@@ -162,7 +154,7 @@ def _late(failover: Failover, run: EndedRun, limit_s: float) -> Finding:
     text = f"unavailable: {failover}; --max-unavailable allows {limit_s:g} s"
     since = int(run.timeline.faults[failover.number].start)
     exceeded = since + int(limit_s * NS_PER_S)
-    return Finding(Level.FAILURE, text, kind=FindingKind.UNAVAILABLE, time=exceeded, since=since)
+    return Finding(Level.FAILURE, text, kind=Kind.UNAVAILABLE, time=exceeded, since=since)
 
 
 def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
@@ -180,13 +172,13 @@ def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
         )
     since = int(run.figures.load.start + outage.begin_s * NS_PER_S)
     exceeded = since + int(limit_s * NS_PER_S)
-    return Finding(level, text, kind=FindingKind.UNAVAILABLE, time=exceeded, since=since)
+    return Finding(level, text, kind=Kind.UNAVAILABLE, time=exceeded, since=since)
 
 
 def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:
     """Pass on what the load, the disks and the streaming checker have remarked."""
     observed, remarks = run.observed, run.observed.remarks
-    yield from findings(Level.SUSPECT, remarks.earlier_crashes, kind=FindingKind.CRASH)
+    yield from findings(Level.SUSPECT, remarks.earlier_crashes, kind=Kind.CRASH)
     yield from hints([*remarks.warnings, *run.checked.hints, *observed.streaming.notes])
     yield from hints(remarks.disk_warnings, UNLESS_FAILED)
     if links := observed.ends.half_open:
@@ -196,5 +188,5 @@ def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:
             "there without a timeout waits forever"
         )
         yield from hints([text], IF_FAILED)
-    yield from findings(Level.NOTE, remarks.coverage_notes, kind=FindingKind.COVERAGE)
+    yield from findings(Level.NOTE, remarks.coverage_notes, kind=Kind.COVERAGE)
     yield from findings(Level.NOTE, [*remarks.notes, *run.checked.notes])

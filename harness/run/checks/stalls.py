@@ -5,7 +5,8 @@ from dataclasses import replace
 from math import inf
 
 from gong.checker import Invalid, NotLinearizable, Verdict
-from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
+from gong.findings import IF_FAILED, Finding, Level
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.timeline.stalls import stalls_in_words, stalls_of
 from gong.history import History
 

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.adapters.text_clients import UnexpectedReply
-from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind
+from gong.harness.run.checks.findings import EndedRun
 from gong.harness.timeline.client_errors import error_groups, pattern
 from gong.harness.timeline.faults import Fault
 from gong.harness.timeline.suspects import AFTERMATH_S
@@ -44,7 +44,7 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
 
     if not (unchecked := _after_a_write(unchecked, run)):
         return
-    kind = FindingKind.UNEXPLAINED_REPLY
+    kind = Kind.UNEXPLAINED_REPLY
     served = [each for each in operations if each.outcome is Outcome.OK and is_read(each.f)]
     knows_absent = run.observed.start.knows_absent or any(each.output is None for each in served)
     refusals = {_form(each) for each in unexpected if not is_read(each.f)}

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import Final
 
+from gong.findings import IF_FAILED, Finding, Kind, Level
 from gong.harness.faults.traits import Need
-from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind
+from gong.harness.run.checks.findings import EndedRun
 from gong.history.analysis import NS_PER_S
 
 SPIN_MIN_S: Final = 10.0
@@ -24,7 +24,7 @@ def check_busy_loops(run: EndedRun) -> Iterator[Finding]:
             f"spun for {spin.length_ns / NS_PER_S:.0f} s\n    Look in the node's log for what it "
             "did at that time, such as handling an error or a closed connection"
         )
-        yield Finding(Level.SUSPECT, text, kind=FindingKind.BUSY_LOOP, time=spin.began)
+        yield Finding(Level.SUSPECT, text, kind=Kind.BUSY_LOOP, time=spin.began)
 
 
 def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
@@ -38,7 +38,7 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
         yield Finding(
             Level.NOTE,
             f"{virtual.comparison}: {virtual.difference}",
-            kind=FindingKind.REPLAY_DIVERGED,
+            kind=Kind.REPLAY_DIVERGED,
         )
     if names := ", ".join(run.observed.setting.job_variables):
         yield Finding(Level.NOTE, f"The run did not get these variables of the CI job: {names}.")
@@ -48,5 +48,5 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
         Level.NOTE,
         "All times are virtual, so they say nothing about performance. Threads took turns only at "
         f"{turns}, which hides data races.",
-        kind=FindingKind.COVERAGE,
+        kind=Kind.COVERAGE,
     )

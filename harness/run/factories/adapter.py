@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Final
 
 import trio
 
+from gong.findings import IF_FAILED, Finding, Level
 from gong.harness.cluster.connections import watching_connections
 from gong.harness.cluster.hooks import NO_NETWORK, missing_hooks
 from gong.harness.cluster.hosts.network import open_hosts
@@ -36,7 +37,7 @@ from gong.harness.planning.faults import (
 )
 from gong.harness.planning.options import PartialOptions, RunOptions, partial_options, validate
 from gong.harness.planning.recipes.servers import FOR_DATABASES
-from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings, hints
+from gong.harness.run.checks.findings import EndedRun, findings, hints
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
 from gong.harness.run.factories.assembly import topology_of

@@ -13,10 +13,10 @@ from typing import Final
 
 import trio
 
+from gong.findings import Kind
 from gong.harness.errors import UserCodeError
 from gong.harness.run.job import Allowance
 from gong.harness.run.observations import Remarks
-from gong.harness.run.result import FindingKind
 from gong.harness.virtual.supervisor import is_supervised
 
 _LOOK_EVERY_S: Final = 0.5
@@ -37,7 +37,7 @@ async def interrupting_hangs(
 
     def interrupt(_number: int, frame: FrameType | None) -> None:
         assert frame is not None
-        remarks.problem_kind = FindingKind.HUNG_RUN
+        remarks.problem_kind = Kind.HUNG_RUN
         problem = (
             f"hung run: the test's code has blocked gong for {limit_s:g} s, most recently at "
             f"{frame.f_code.co_filename}:{frame.f_lineno}; if it needs longer, raise --busy-limit"

@@ -5,6 +5,7 @@ from typing import Final
 
 import trio
 
+from gong.findings import Kind
 from gong.harness.cluster.clients import Client
 from gong.harness.cluster.final_reads import Service
 from gong.harness.cluster.sole_writer import SoleWriter
@@ -12,7 +13,6 @@ from gong.harness.run.checks.refusals import has_own_operations, predictions_of
 from gong.harness.run.phases.never_worked import FirstSuccesses
 from gong.harness.run.phases.rate_limits import RateLimits
 from gong.harness.run.phases.recovery import Recovery
-from gong.harness.run.result import FindingKind
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.timeline.access import Access
 from gong.harness.user_code import raised_by
@@ -118,7 +118,7 @@ class Responses:
         if problem and not remarks.problem:
             advice = "Check the client's method, or give the system more time to start"
             remarks.problem = f"{problem}. {advice}"
-            remarks.problem_kind = FindingKind.NO_SUCCESS
+            remarks.problem_kind = Kind.NO_SUCCESS
             self._stop.set()
 
 

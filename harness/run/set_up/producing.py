@@ -18,13 +18,14 @@ from typing import Final
 
 import msgspec
 
+from gong.findings import Kind
 from gong.harness.files.scratch import is_of_a_search
 from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import RunOptions, Stage
 from gong.harness.run.display import showing_phase
 from gong.harness.run.monitoring import run_monitored
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.set_up import cache
 from gong.harness.run.set_up.installing import supply_initial_data
 from gong.harness.run.set_up.paths import ARCHIVE, WANTED
@@ -233,7 +234,7 @@ def _shown_to_search(run: Path, out: Path) -> Iterator[None]:
 
 
 def _crashes_in(result: RunResult) -> list[str]:
-    kinds = {FindingKind.CRASH, FindingKind.SANITIZER, FindingKind.SERVER_EXITED}
+    kinds = {Kind.CRASH, Kind.SANITIZER, Kind.SERVER_EXITED}
     return [each.text for each in result.findings_of("failure") if each.kind in kinds]
 
 

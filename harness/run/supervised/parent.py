@@ -14,13 +14,13 @@ from typing import Final
 
 import msgspec
 
+from gong.findings import Kind
 from gong.harness.cluster.network.listeners import listening_ports, open_table
 from gong.harness.faults.fault import Need
 from gong.harness.files.full_disk import require_space
 from gong.harness.run.job import Allowance
 from gong.harness.run.observations import Busy, Observed, Progress, Remarks, Setting
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import FindingKind
 from gong.harness.run.stored.changes import CHANGES, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised import child
@@ -120,7 +120,7 @@ def _note_cost(remarks: Remarks, ending: Observed | None, allowance: Allowance) 
         f"costly run: gong ended it after {allowance.run_s:.0f} CPU seconds, to leave time for the "
         "other runs of the search. A replay has no such limit"
     )
-    remarks.problem_kind, remarks.signal = FindingKind.COSTLY_RUN, None
+    remarks.problem_kind, remarks.signal = Kind.COSTLY_RUN, None
     return True
 
 
@@ -132,9 +132,9 @@ def _note_busy_thread(remarks: Remarks, busy: Busy | None) -> bool:
         f"hung run: {busy}, so gong ended the run. If this is a long computation and not an "
         "endless loop, raise --busy-limit"
     )
-    remarks.problem_kind, remarks.signal = FindingKind.HUNG_RUN, None
+    remarks.problem_kind, remarks.signal = Kind.HUNG_RUN, None
     if busy.needs_real_time:
-        remarks.problem, remarks.problem_kind = str(busy), FindingKind.NEEDS_REAL_TIME
+        remarks.problem, remarks.problem_kind = str(busy), Kind.NEEDS_REAL_TIME
     return True
 
 
@@ -227,10 +227,10 @@ async def _supervise(
 
 def _unfinished(report: supervisor.Report | None, folder: Path) -> Remarks:
     if report is not None and report.is_hung:
-        return Remarks(problem=f"hung run: {report.problem}", problem_kind=FindingKind.HUNG_RUN)
+        return Remarks(problem=f"hung run: {report.problem}", problem_kind=Kind.HUNG_RUN)
     if report is not None and report.problem is not None:
         problem = f"the run cannot go on in virtual time: {report.problem}"
-        return Remarks(problem=problem, problem_kind=FindingKind.NEEDS_REAL_TIME)
+        return Remarks(problem=problem, problem_kind=Kind.NEEDS_REAL_TIME)
     who = "the supervisor" if report is None else f"gong's runner (status {report.status})"
     return Remarks(problem=f"{who} ended unexpectedly in virtual time{last_output(folder)}")
 

@@ -13,9 +13,10 @@ from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
 
+from gong.findings import Outcome
 from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
-from gong.harness.run.result import Outcome, Owed
+from gong.harness.run.result import Owed
 
 RECORD_FILE: Final = "search.json"
 PAGE_FILE: Final = "search.html"

@@ -20,9 +20,9 @@ from weakref import WeakKeyDictionary
 import trio
 from trio.testing import MockClock
 
-from gong.checker.doubts import Doubt, DoubtKind
 from gong.checker.known.conclusion import Conclusion
 from gong.checker.support.garbage import without_gc
+from gong.findings import Finding, Kind
 from gong.harness.simulation.programs.agenda import Agenda
 from gong.harness.simulation.programs.boundary import Escapes, SharedStateWarning, watched
 from gong.harness.simulation.programs.connecting import Connecting
@@ -405,7 +405,7 @@ def _divergence(memory: Memory, *, is_unequal: bool) -> str:
 def _reject_doubts(memory: Memory, escapes: Escapes, conclusion: Conclusion) -> None:
     """A run proves little if a crash loses nothing, or if a program checks data that it never gets."""
     texts = filter(None, (memory.survived, memory.never_seen, *escapes.doubts))
-    doubts = [Doubt(DoubtKind.SHARED_STATE, text) for text in texts]
+    doubts = [Finding.doubt(Kind.SHARED_STATE, text) for text in texts]
     if remaining := [each for each in doubts if not conclusion.accepted(each.kind, each.text)]:
         raise SharedStateWarning(f"undecided: {conclusion.reason(remaining)}")
 

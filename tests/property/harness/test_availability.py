@@ -9,8 +9,8 @@ from random import Random
 import pytest
 
 import gong
+from gong.findings import Level
 from gong.harness.run.checks import recovery, servers
-from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.refusals import Predictions
 from gong.harness.run.phases.replica_recovery import ReplicaRecovery
 from gong.harness.run.phases.retries import Retries

@@ -16,9 +16,9 @@ import trio
 from trio.testing import MockClock
 
 import gong
+from gong.findings import Level
 from gong.harness.cluster.clients import NO_ANSWER
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.checks.recovery import check_recovery, check_suspects
 from gong.harness.run.checks.refusals import predictions_of

@@ -9,7 +9,6 @@ import pytest
 import gong
 from gong.checker import UndecidedError, UnsupportedError
 from gong.checker.doubting import readings
-from gong.checker.doubts import DoubtKind
 from tests.support.command_line import caller
 
 
@@ -154,11 +153,6 @@ def test_a_misspelt_name_is_refused(value, said, capsys, tmp_path):
     (file := tmp_path / "history.jsonl").write_text(text_of(WRITE, READ))
     result = caller(capsys)("check", file, "--known-failure", value)
     assert (result.code, said in result.err) == (254, True)
-
-
-def test_the_manual_lists_each_name(request):
-    page = (request.config.rootpath / "docs/histories/checking.md").read_text()
-    assert [kind for kind in DoubtKind if f"| `{kind}` |" not in page] == []
 
 
 def test_a_foreign_release_is_doubted_without_checking_the_rest_again(monkeypatch):

@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
+from gong.findings import Finding
 from gong.harness.applications.stack.given_values import variables_of
 from gong.harness.cluster.calls.journal import CALLS_FILE, Journal
 from gong.harness.cluster.calls.tracking import Calls, Conversation
@@ -18,7 +19,7 @@ from gong.harness.faults.plan import Moment
 from gong.harness.formatting.secret_values import Secrets, secrets_among
 from gong.harness.formatting.terminal import echo
 from gong.harness.formatting.text import log_text
-from gong.harness.run.result import Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.stored.masking import mask_files, masked_result
 from tests.support.command_line import caller
@@ -162,7 +163,7 @@ def test_the_verdict_of_the_run_holds_if_masks_mislead_the_model(tmp_path, capsy
 
 
 def test_a_result_keeps_the_words_that_gong_reads():
-    found = Found(level="warning", kind="remark", text="it has passed with a warning")
+    found = Finding(level="warning", kind="remark", text="it has passed with a warning")
     result = RunResult(outcome="passed", verdict="linearizable", findings=[found])
     masked = masked_result(result, Secrets(["passed", "linearizable", "warning", "remark"]))
     expected = replace(found, text="it has ****** with a *******")

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from gong.findings import Kind
 from gong.harness.run.checks.logs import check_logs, log_findings
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.faults import faults_of
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder, load
 from tests.support.harness.ended_runs import DEAD, OPTIONS, judged, observed
-from tests.support.paths import ROOT
 
 IN_PYTHON = (
     'Exception in thread a:\nTraceback (most recent call last):\n  File "a.py"\nKeyError: 7\n'
@@ -34,11 +34,6 @@ def test_a_failure_keeps_its_kind_and_subject_if_it_is_reworded(tmp_path, seen, 
     stored = judged(tmp_path, options=replace(OPTIONS, vary=True), **seen)
     result = RunResult.of(stored | {"reason": "unavailable: other words"})
     assert (result.anomaly, result.subject) == (kind, subject)
-
-
-def test_the_manual_lists_every_kind():
-    page = (ROOT / "docs/running/json.md").read_text()
-    assert [kind for kind in FindingKind if f"`{kind}`" not in page] == []
 
 
 def with_fault(folder, name, declares, *, died_at=15, **more):
@@ -89,5 +84,5 @@ def test_the_note_on_an_error_of_a_stack_counts_those_after_the_first_fault(tmp_
         log_patterns=(),
         is_violated=False,
     )
-    (note,) = (each.text for each in check_logs(run) if each.kind is FindingKind.LOGGED_ERROR)
+    (note,) = (each.text for each in check_logs(run) if each.kind is Kind.LOGGED_ERROR)
     assert note.endswith(" 3 more after the first fault." if later else "KeyError: 7")

@@ -5,10 +5,11 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from gong.findings import Finding
 from gong.harness.formatting.plurals import duration
 from gong.harness.run.display import summary
 from gong.harness.run.preparation import prepare
-from gong.harness.run.result import Found, Layout, RunResult, Violation
+from gong.harness.run.result import Layout, RunResult, Violation
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
@@ -37,8 +38,8 @@ BUSY = {
         *(f"Power cut {n} lost data." for n in range(20)),
     ],
     "findings": [
-        Found(level="note", kind="logged error", text="a log has a panic"),
-        Found(level="note", kind="coverage", text="2 of 9 calls were tried."),
+        Finding(level="note", kind="logged error", text="a log has a panic"),
+        Finding(level="note", kind="coverage", text="2 of 9 calls were tried."),
     ],
 }
 

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from gong.findings import Finding, Kind
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.display import summary
 from gong.harness.run.job import Allowance
-from gong.harness.run.result import FindingKind, Found
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.verdicts import judge
 from gong.harness.search.tally import Tally
@@ -92,8 +92,8 @@ def test_an_idle_fault_does_not_hide_that_a_named_one_had_no_effect(judged):
 
 def test_an_idle_fault_does_not_hide_another_reason_for_an_undecided_run(judged):
     passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
-    kind = FindingKind.FAULT_GAP
-    missed = Found(level="inconclusive", kind=kind, text="it never hit n2", untested="n2")
+    kind = Kind.FAULT_GAP
+    missed = Finding(level="inconclusive", kind=kind, text="it never hit n2", untested="n2")
     idle = idle.with_findings([*idle.findings, missed])
     printed = summary(search_of(passed, passed, idle), is_verbose=True)
     assert "note: no verdict for 1 run" in printed
@@ -101,8 +101,8 @@ def test_an_idle_fault_does_not_hide_another_reason_for_an_undecided_run(judged)
 
 def test_the_other_gaps_of_an_undecided_run_are_left_out(judged):
     passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
-    kind = FindingKind.FAULT_GAP
-    gap = Found(level="note", kind=kind, subject="snapshots", text="none", untested="snapshots")
+    kind = Kind.FAULT_GAP
+    gap = Finding(level="note", kind=kind, subject="snapshots", text="none", untested="snapshots")
     printed = summary(search_of(passed, passed, idle.with_findings([*idle.findings, gap])))
     assert "disk-slow, which had no effect" in printed
     assert "snapshots" not in printed

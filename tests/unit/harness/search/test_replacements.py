@@ -6,10 +6,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from gong.findings import Finding
 from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.run.job import Job
-from gong.harness.run.result import Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.search.replacements import Replacements, calls_in
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario
@@ -79,7 +80,7 @@ def test_the_write_gets_the_fault_if_a_fix_has_dropped_the_read_before_it():
 def test_a_call_that_was_replaced_is_not_missed():
     retry, _ = checked({"UPSERT b": 50})
     for kind in ("step not reached", "too quiet"):
-        miss = partial(Found, level="note", kind=kind)
+        miss = partial(Finding, level="note", kind=kind)
         assert retry.is_about_replaced_call(miss(subject=STEP.at.place))
         assert not retry.is_about_replaced_call(miss(subject="another", text=STEP.at.place))
 

@@ -2,15 +2,16 @@
 
 import pytest
 
+from gong.findings import Finding
 from gong.harness.planning.memory import Experience
-from gong.harness.run.result import Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.search.tally import Tally
 
 PASSED = RunResult(outcome="passed", cpu_s=5, cluster_size=3, ok=100)
 
 
 def costly(*others):
-    ended = Found(level="incomplete", kind="costly run", text="costly run")
+    ended = Finding(level="incomplete", kind="costly run", text="costly run")
     return RunResult(outcome="undecided", reason=ended.text, findings=[ended, *others], ok=100)
 
 
@@ -32,7 +33,7 @@ def test_costly_runs_do_not_count_against_the_test():
 
 @pytest.mark.parametrize(("level", "kind"), [("failure", "crash"), ("suspect", "busy loop")])
 def test_a_sign_of_a_defect_in_a_costly_run_decides_the_search(level, kind):
-    tally, run = Tally(first_seed=1, limit_s=60), costly(Found(level=level, kind=kind))
+    tally, run = Tally(first_seed=1, limit_s=60), costly(Finding(level=level, kind=kind))
     for result in PASSED, run, PASSED:
         tally.add(result)
     assert tally.deciding_run() is run

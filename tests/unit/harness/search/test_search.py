@@ -10,10 +10,11 @@ from pathlib import Path
 import pytest
 import trio
 
+from gong.findings import Kind
 from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.files.scratch import in_use
 from gong.harness.run.preparation import prepare
-from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.tally import Tally
 from tests.support.programs import small_store
@@ -258,7 +259,7 @@ def test_a_missed_write_is_one_failure_under_each_of_its_names():
     assert [(f.result.anomaly, f.runs) for f in tally.failures] == [("stale read", 3), ("G1c", 1)]
 
 
-@pytest.mark.parametrize("sign", [FindingKind.NEEDS_REAL_TIME, FindingKind.SERVER_EXITED])
+@pytest.mark.parametrize("sign", [Kind.NEEDS_REAL_TIME, Kind.SERVER_EXITED])
 def test_a_run_that_virtual_time_prevents_is_repeated_without_it(runs, gong, monkeypatch, sign):
     monkeypatch.setattr("gong.harness.run.preparation.why_no_virtual_time", lambda: None)
     findings = [{"level": "inconclusive", "kind": sign.value}]

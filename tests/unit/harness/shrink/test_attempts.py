@@ -3,9 +3,10 @@
 import msgspec
 import pytest
 
+from gong.findings import Finding
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.result import Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import CHANGES, Changes, as_shrunk
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.attempts import read_failure
@@ -14,7 +15,7 @@ from gong.harness.shrink.attempts import read_failure
 @pytest.mark.parametrize(("other", "expected"), [("paid", True), ("in stock", False), ("", True)])
 def test_failures_of_one_kind_differ_if_their_subjects_are_known_to(tmp_path, other, expected):
     def failure(subject):
-        found = Found(level="failure", kind="broken assertion", subject=subject)
+        found = Finding(level="failure", kind="broken assertion", subject=subject)
         RunDirectory(tmp_path).write_result(RunResult(outcome="failed", findings=[found]))
         return read_failure(tmp_path)
 

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 import trio
 
+from gong.findings import Finding
 from gong.harness.cli.shrink import summary
 from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.diagnosis.story import ROWS_MAX, story_of
@@ -15,7 +16,7 @@ from gong.harness.faults.plan import PlannedFault, Step
 from gong.harness.planning.options import RunOptions
 from gong.harness.report.explained import Branching
 from gong.harness.run.observations import Progress
-from gong.harness.run.result import Found, RunResult
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import (
     CHANGES,
     Changes,
@@ -231,7 +232,7 @@ def test_a_fault_that_let_calls_pass_starts_just_before_its_own(tmp_path, load_s
 def test_another_assertion_is_another_failure():
     first, same, other = (
         Attempt.of(RunResult(outcome="failed", findings=[found]))
-        for found in (Found(level="failure", kind="broken assertion", subject=s) for s in "aab")
+        for found in (Finding(level="failure", kind="broken assertion", subject=s) for s in "aab")
     )
     assert same.fails_like(first)
     assert not other.fails_like(first)

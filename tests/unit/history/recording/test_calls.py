@@ -20,7 +20,8 @@ import pytest
 from msgspec.structs import replace
 
 import gong
-from gong.checker import DoubtKind, ModelError, OperationError
+from gong.checker import ModelError, OperationError
+from gong.findings import Kind
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.timeline.units import doubt_about_unit
 from gong.history.analysis import Timings
@@ -300,7 +301,7 @@ def after_timeout():
 @pytest.mark.parametrize("error", [KeyError(), ConnectionResetError(), after_timeout()], ids=repr)
 def test_the_other_exceptions_are_no_results(check, error):
     verdict = check(put_and_get(by_class, error), Heap)
-    assert DoubtKind.NO_RESULT in [doubt.kind for doubt in verdict.doubts]
+    assert Kind.NO_RESULT in [doubt.kind for doubt in verdict.doubts]
     assert f"{type(error).__name__}()" in verdict.explanation
     assert verdict.formal.statistics.crashed == 1
 

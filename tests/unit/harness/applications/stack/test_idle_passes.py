@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from gong.findings import Level
 from gong.harness.applications.run.application import may_serve
 from gong.harness.applications.run.checks import why_suspect
 from gong.harness.cluster.lifetimes import Lifetimes, OwnExit, Suspect
-from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.hangs import hung_requests
 from gong.harness.timeline.availability import Service
 from gong.harness.timeline.faults import Fault

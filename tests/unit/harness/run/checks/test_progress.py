@@ -7,10 +7,10 @@ import trio
 from trio.testing import MockClock
 
 from gong import load
+from gong.findings import Level
 from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.observations import Observed
 from gong.harness.run.topology import Topology

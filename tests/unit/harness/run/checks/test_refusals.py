@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 import gong
+from gong.findings import Level
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.final_reads import check_final_reads
-from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.checks.servers import check_servers
 from gong.harness.run.observations import FinalReads

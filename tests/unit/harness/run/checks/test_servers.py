@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 import trio
 
+from gong.findings import Level
 from gong.harness.adapters import System
 from gong.harness.cluster.nodes import open_system
-from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.servers import check_servers
 from gong.harness.testing.errors import NoAnswer
 from gong.harness.timeline.timeline import Timeline

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gong.harness.run.checks.findings import Level
+from gong.findings import Level
 from gong.harness.run.checks.unexpected_replies import check_unexpected_replies
 from gong.harness.run.observations import Observed
 from gong.harness.timeline.timeline import Timeline
