@@ -20,7 +20,8 @@ SOLE_INSTANCE: Final = "sole_instance"
 
 INSTANCE: Final = "instance"
 """The header field about an object of the model's class or of a subclass. `class` names the model, `first_state`
-has digests of the attributes before the first call, and `unseen_changes` lists the fields of each `unseen.Change`."""
+has digests of the attributes before the first call, and `unseen_changes` lists the fields of each `unseen.Change`.
+`has_one_thread` says that the processes are tasks of one thread."""
 
 FORWARDED: Final = "forwarded"
 """The header field that lists the methods and properties which were used without being recorded."""

@@ -17,6 +17,7 @@ from gong.history import History, Operation
 from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
 from gong.history.recording.unseen import Change, digests
 from gong.history.typed_values import opaque_parts
+lazy from gong.checker.input import threads  # it imports `logging`
 
 
 def questioned(
@@ -38,12 +39,15 @@ def questioned(
         if changed := header.get(OUTSIDE_STATE):
             reject_recorded_changes(own, operations, changed)
         _reject_identities(recorded)
+        instance = header.get(INSTANCE)
         if recorded:
             _reject_threads(operations, verdict.counterexample, own)
+            if not (isinstance(instance, dict) and instance.get("has_one_thread")):
+                _reject_changing_results(operations, verdict.counterexample, own)
         changes: list[Change] = []
         if header.get(SOLE_INSTANCE) == own.name:
             _reject_unseen_change(operations, verdict.counterexample.operation, own)
-        if isinstance(instance := header.get(INSTANCE), dict) and instance.get("class") == own.name:
+        if isinstance(instance, dict) and instance.get("class") == own.name:
             changes = [Change(**fields) for fields in instance.get("unseen_changes", ())]
             _reject_other_beginning(instance.get("first_state") or {}, verdict.counterexample, own)
             _reject_earlier_change(changes, operations, verdict.counterexample, own)
@@ -82,13 +86,16 @@ def _reject_identities(operations: Sequence[Operation]) -> None:
 def _reject_threads(
     operations: Sequence[Operation], found: Counterexample, model: ClassModel
 ) -> None:
-    from gong.checker.input import threads  # noqa: PLC0415 - it imports `logging`
-
     if reason := threads.dependence_on_threads(operations, model):
         _doubt(found, reason, "Use a model whose results depend only on its calls and arguments")
+
+
+def _reject_changing_results(
+    operations: Sequence[Operation], found: Counterexample, model: ClassModel
+) -> None:
+    """A recording copies a result after the method has released its lock."""
     if len({o.process for o in operations}) == 1:
         return
-    # A recording copies a result after the method has released its lock.
     changing = threads.with_changing_results(operations, model)
     cut = _cut(operations, found)
     for o in operations:

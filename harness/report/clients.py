@@ -39,7 +39,12 @@ def clients_of(history: History) -> Mapping[Process, Process]:
     # can. Its clients may have started late, so that there are more of them than rows.
     if all(isinstance(life.process, int) for life in lives):
         lives.sort()
+        # Nothing replaces a process that has not retired. This spares a test with many short tasks
+        # a pass over all processes for each count.
+        staying = next((int(life.process) for life in lives if not life.is_retired), None)
         for count in range(1, min(2 * rows, len(lives) - 1) + 1):
+            if staying is not None and staying + count in by_time:
+                continue
             if by_number := _by_number(lives, count):
                 return by_number
     return by_time if rows <= _ROWS_MAX else _taking_over(lives, needs_retirement=False)

@@ -14,6 +14,7 @@ import os
 import threading  # noqa: TID251 - observes the user's threads and starts none
 from collections.abc import Callable, Mapping
 from functools import partial
+from heapq import heappop, heappush
 from pathlib import Path
 from typing import Any, Final
 from weakref import WeakSet, finalize
@@ -32,6 +33,7 @@ from gong.history.python_calls import (
 )
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
+from gong.history.recording.callers import Callers
 from gong.history.recording.calls import (
     ATOMS,
     DEFERRED_RESULTS,
@@ -112,7 +114,7 @@ class Entry(StampSlot):
         self.value = value
         self.key = key
         self.free = free
-        """The list to which the process number is returned after the call."""
+        """The heap to which the process number is returned after the call."""
         self.node = None if callable(call.node) else call.node
         self.pycall: PythonCall | None = None
         self.arguments: tuple[Any, ...] = ()
@@ -124,11 +126,10 @@ class Entry(StampSlot):
 
 
 class _ThreadState(threading.local):
-    """What one thread has recorded, and which of its process numbers are free."""
+    """What one thread has recorded."""
 
     def __init__(self) -> None:
         self.entries: list[Entry] | None = None
-        self.free: list[int] = []
 
 
 class CallLog:
@@ -140,7 +141,7 @@ class CallLog:
         self._here = _ThreadState()
         self._lock = threading.Lock()
         self._lists: list[list[Entry]] = []
-        self._process_count = 0
+        self._callers = Callers()
         self.directory = multiprocess.new_directory()
         """The directory in which other processes write their histories."""
         self.is_in_child = False
@@ -156,6 +157,11 @@ class CallLog:
     def doubt(self) -> str:
         """Why the operations that were read last may lack those of a worker, or ""."""
         return self._reimports.doubt
+
+    @property
+    def has_one_thread(self) -> bool:
+        """Whether one thread has made all calls of this process, possibly in several tasks."""
+        return len(self._lists) == 1
 
     def operations(self) -> list[Operation]:
         """Return the operations of all processes so far, in call order."""
@@ -221,8 +227,9 @@ class CallLog:
             value, pycall = call.value(*args, **kwargs), None
         if type(value) not in ATOMS:
             value = PlainData(is_for_class=is_for_class).of(value)
-        process = here.free.pop() if here.free else self._new_process()
-        entry = Entry(call, process, value, key, here.free)
+        free = self._callers.free_numbers()
+        process = heappop(free) if free else self._callers.new_number()
+        entry = Entry(call, process, value, key, free)
         entry.pycall = pycall
         if self.is_in_child:
             in_file = self._in_file.get(process, process)
@@ -268,11 +275,11 @@ class CallLog:
         if callable(entry.call.node):
             entry.node = entry.call.node()
         if entry.invocation is None or _write_end(self.own_recorder(), entry, entry.invocation):
-            entry.free.append(entry.process)
+            heappush(entry.free, entry.process)
         elif ending[4] is not None and ending[4].raised is not None:
             # The exception may be a result, which the caller's next call follows.
-            self._in_file[entry.process] = self._new_process()
-            entry.free.append(entry.process)
+            self._in_file[entry.process] = self._callers.new_number()
+            heappush(entry.free, entry.process)
 
     def own_recorder(self) -> Recorder:
         """Return the recorder of this child process, opening it on first use."""
@@ -288,7 +295,7 @@ class CallLog:
         """
         self._lock = threading.Lock()
         self._here = _ThreadState()
-        self._process_count = 0
+        self._callers = Callers()
         self._recorder = None
         self._in_file = {}
         self.is_in_child = True
@@ -303,12 +310,6 @@ class CallLog:
                 self.unseen.begin()
             self._lists.append(own)
         return own
-
-    def _new_process(self) -> int:
-        """Allocate a process number for a thread, or for a task that overlaps others in its thread."""
-        with self._lock:
-            self._process_count += 1
-            return self._process_count - 1
 
 
 def _take(name: str, given: list[Given]) -> Value:

@@ -144,7 +144,9 @@ class Recording[T]:
     def _instance(self) -> dict[str, Any] | None:
         if (unseen := self._log.unseen) is None or unseen.first_state is None:
             return None
-        found = {"class": unseen.kind.__name__, "first_state": unseen.first_state}
+        found: dict[str, Any] = {"class": unseen.kind.__name__, "first_state": unseen.first_state}
+        if self._log.has_one_thread:
+            found["has_one_thread"] = True
         changes = [change._asdict() for change in list(unseen.found.values())]
         return found | ({"unseen_changes": changes} if changes else {})
 
