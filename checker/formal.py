@@ -3,8 +3,7 @@
 Checks that serve another check, and tests that compare engines, need only this verdict.
 """
 
-from collections.abc import Iterable, Sequence
-from functools import partial
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 lazy from concurrent.futures import Executor
 
@@ -15,16 +14,20 @@ from gong.checker.errors import UnsupportedError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_arguments, validate_budget
 from gong.checker.input.faithful import trusting_recorder_of
-from gong.checker.input.keys import doubting_keys, with_keys_for
-from gong.checker.input.ties import doubting_ties
+from gong.checker.input.keys import with_keys_for, without_split
+from gong.checker.input.reading import Reading
+from gong.checker.input.ties import without_ties
 from gong.checker.linearizability.search import NATIVE, REFERENCE
 from gong.checker.model import Model
-from gong.checker.stages.case import Case, HasOperations, Options
+from gong.checker.stages.case import Case, HasOperations, Options, listed
+from gong.checker.stages.readings import doubt_from
 from gong.checker.support.indices import indices_of
 from gong.checker.support.native_part import native_part, no_native_engine
 from gong.checker.values import Value
-from gong.checker.verdict import Verdict
+from gong.checker.verdict import Linearizable, Undecided, Verdict
+from gong.findings import Kind
 from gong.history import Operation
+lazy from gong.checker.input.exceptions import with_all_exceptions
 
 ENGINES: Final = ("auto", NATIVE, REFERENCE)
 CONSISTENCIES: Final = Model.guarantees
@@ -83,12 +86,21 @@ def case_of(
 
 
 def verdict_on(case: Case) -> Verdict:
-    """Decide the case, and the other readings that its history has."""
-    history, model, options = case.given, case.model, case.options
-    recheck = partial(pipeline.run, model=model, budget=case.meter.budget, options=options)
-    with trusting_recorder_of(history):
-        verdict = doubting_ties(pipeline.finish(case), history, model, options.consistency, recheck)
-        return doubting_keys(verdict, history, recheck)
+    """Decide the case. A history whose very meaning is open has no verdict unless its readings agree."""
+    with trusting_recorder_of(case.given):
+        verdict = pipeline.finish(case)
+        doubt = doubt_from(_readings(case, verdict), verdict, case)
+    if doubt is None:
+        return verdict
+    return Undecided(doubt.text, verdict.statistics, doubt=Kind(doubt.kind))
+
+
+def _readings(case: Case, verdict: Verdict) -> Iterator[Reading]:
+    yield from without_ties(verdict, case.given, case.model, case.options.consistency)
+    yield from without_split(case.given, case.model)
+    # A pass has a caveat if exceptions have left outcomes unknown.
+    if case.is_distrusted and isinstance(verdict, Linearizable) and verdict.caveat:
+        yield from with_all_exceptions(case.unvalidated, listed(case.history), case.model)
 
 
 def as_model(model: Model | str) -> Model:

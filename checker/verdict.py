@@ -25,7 +25,7 @@ from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
 from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, suspicion_among
 from gong.checker.support.indices import index_of, indices_of
 from gong.checker.support.shrink_steps import Step
-from gong.findings import Finding
+from gong.findings import Finding, Kind
 from gong.history import Operation, Outcome
 
 
@@ -336,6 +336,11 @@ class Undecided(_Verdict):
     """The doubts about the `formal` verdict that no declaration has accepted."""
     formal: Verdict | None = field(default=None, compare=False, repr=False)
     """If there are doubts, the verdict that the history has without them."""
+    doubt: Kind = field(default=Kind.NOT_CHECKED, compare=False, kw_only=True)
+    """The name under which `known_failure=` accepts the reason. With `doubts`, it is that of the first.
+
+    The default is for a user's `GuaranteeModel`. gong itself always names the kind.
+    """
 
     @property
     def outcome(self) -> Literal["passed", "undecided"]:

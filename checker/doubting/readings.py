@@ -1,4 +1,4 @@
-"""Check the other readings of a history that has passed. A doubt remains only if one does not pass."""
+"""Find the other readings of a history that has passed. A doubt remains only if one does not pass."""
 
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import replace
@@ -7,20 +7,18 @@ from operator import lt
 
 from msgspec import structs
 
-from gong.checker.assumptions import NO_ASSUMPTIONS
 from gong.checker.doubting.absences import as_observations, describe, late_absences
-from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import LOOKED_AT, first_rows, place_of
 from gong.checker.input.prefix import as_of
+from gong.checker.input.reading import Reading
 from gong.checker.linearizability.columnar.operations import operations_at
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
-from gong.checker.stages.case import Case
-from gong.checker.stages.decision import recheck
-from gong.checker.stages.doubts import guarding
+from gong.checker.stages.case import Case, listed
+from gong.checker.stages.readings import doubt_from
 from gong.checker.values import Value, show, token
-from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+from gong.checker.verdict import NotLinearizable, Undecided, Verdict
 from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, FALSE, NULL, NUMBER, OUTCOMES, TEXT
@@ -30,24 +28,22 @@ _LockRow = tuple[int, bool, Hashable, Hashable, Outcome]
 """The position of an operation, whether it is an acquire, its key, its process and its outcome."""
 
 
-def of_readings(case: Case, history: History) -> Iterator[Finding]:
+def of_readings(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]:
     """Yield a doubt for each other reading in which the history does not pass."""
-    yield from _lost_data(case, history)
-    yield from _numbers_as_text(case, history)
-    if not isinstance(case.model, GuaranteeModel):
-        yield from _absences(case, history)
-    if traits_of(case.model).is_lock:
-        yield from _foreign_releases(case, history)
-
-
-def verdict_on(case: Case, operations: list[Operation]) -> Verdict:
-    """Check another reading. A declared fact such as a stamp need not hold in it."""
-    options = structs.replace(case.options, assumptions=NO_ASSUMPTIONS, shrink=False)
-    try:
-        with guarding(case):
-            return recheck(operations, options, case.model, case.meter.rest())
-    except CheckerError as why:
-        return Undecided(str(why))
+    yield from filter(None, [lost := _lost_data(case, history)])
+    if isinstance(case.model, GuaranteeModel):  # it has its own keys, and reads its own errors
+        if numbers := twins(keys_of(history, case.model)):
+            yield Finding.doubt(Kind.UNCLEAR_KEYS, _as_two_keys(numbers[0]))
+        return
+    for readings in (_with_keys_as_text(case, history), _with_owners(case, history)):
+        yield from filter(None, [doubt_from(readings, verdict, case)])
+    for reading in _with_absences(case, history):
+        doubt = doubt_from([reading], verdict, case)
+        if doubt is None and lost is None:
+            doubt = _lost_data(
+                case, replace(history, operations=listed(reading.history), columns=None)
+            )
+        yield from filter(None, [doubt])
 
 
 def _consequence(verdict: Verdict, case: Case) -> str:
@@ -56,53 +52,60 @@ def _consequence(verdict: Verdict, case: Case) -> str:
     return f"the history is not {case.options.consistency}"
 
 
-def _lost_data(case: Case, history: History) -> Iterator[Finding]:
+def _lost_data(case: Case, history: History) -> Finding | None:
     if case.options.consistency == "linearizable":
-        return
+        return None
     from gong.checker.follow_up import final_state  # noqa: PLC0415 - only for other guarantees
 
-    if missing := final_state.missing_at_end(history, case.model, case.options.consistency):
-        yield Finding.doubt(
-            Kind.LOST_DATA,
-            f"data may have been lost: {final_state.describe(missing)}. The guarantee allows "
-            "stale reads, so read again after the system has caught up",
-        )
+    if not (missing := final_state.missing_at_end(history, case.model, case.options.consistency)):
+        return None
+    return Finding.doubt(
+        Kind.LOST_DATA,
+        f"data may have been lost: {final_state.describe(missing)}. The guarantee allows stale "
+        "reads, so read again after the system has caught up",
+    )
 
 
-def _absences(case: Case, history: History) -> Iterator[Finding]:
+def _with_absences(case: Case, history: History) -> Iterator[Reading]:
+    """An error such as "not found" may be an observation."""
     if not (positions := late_absences(history)):
         return
     operations = [*history.operations]
+
+    def text(verdict: Verdict) -> str:
+        cited = [operations[at] for at in positions]
+        if isinstance(verdict, NotLinearizable):
+            found = verdict.counterexample
+            involved = {*found.operations}
+            cited.sort(key=lambda o: (o.index != found.operation, o.index not in involved))
+        seen, advice = describe(cited[0], is_nil_unknown=history.format.startswith("jepsen"))
+        return f"{seen}, {_consequence(verdict, case)}. {advice}"
+
     observed = as_observations(operations, positions)
-    verdict = verdict_on(case, observed)
-    if isinstance(verdict, Linearizable):
-        if not any(_lost_data(case, history)):
-            yield from _lost_data(case, replace(history, operations=observed, columns=None))
-        return
-    cited = [operations[at] for at in positions]
-    if isinstance(verdict, NotLinearizable):
-        found = verdict.counterexample
-        involved = {*found.operations}
-        cited.sort(key=lambda o: (o.index != found.operation, o.index not in involved))
-    seen, advice = describe(cited[0], is_nil_unknown=history.format.startswith("jepsen"))
-    yield Finding.doubt(Kind.NOT_FOUND, f"{seen}, {_consequence(verdict, case)}. {advice}")
+    yield Reading(Kind.NOT_FOUND, observed, case.model, text, keeps_facts=False)
 
 
-def _numbers_as_text(case: Case, history: History) -> Iterator[Finding]:
+def _with_keys_as_text(case: Case, history: History) -> Iterator[Reading]:
     """A number never equals a string, so the keys 7 and "7" are two objects."""
     if not (numbers := twins(keys_of(history, case.model))):
         return
-    text = f'the keys {numbers[0]} and "{numbers[0]}" were checked as two objects'
-    if not isinstance(case.model, GuaranteeModel):
-        both = {*numbers}
-        merged = [
-            structs.replace(o, key=str(o.key)) if type(o.key) is int and o.key in both else o
-            for o in history.operations
-        ]
-        if isinstance(verdict := verdict_on(case, merged), Linearizable):
-            return
-        text += f". If they are one, {_consequence(verdict, case)}"
-    yield Finding.doubt(Kind.UNCLEAR_KEYS, f"{text}. Record each key with one type")
+
+    def text(verdict: Verdict) -> str:
+        return _as_two_keys(numbers[0], f" If they are one, {_consequence(verdict, case)}.")
+
+    both = {*numbers}
+    merged = [
+        structs.replace(o, key=str(o.key)) if type(o.key) is int and o.key in both else o
+        for o in history.operations
+    ]
+    yield Reading(Kind.UNCLEAR_KEYS, merged, case.model, text, keeps_facts=False)
+
+
+def _as_two_keys(number: int, otherwise: str = "") -> str:
+    return (
+        f'the keys {number} and "{number}" were checked as two objects.{otherwise} Record each key '
+        "with one type"
+    )
 
 
 def twins(values: Iterable[Value]) -> list[int]:
@@ -126,25 +129,28 @@ def keys_of(history: History, model: Model) -> Iterator[Value]:
             yield from step[1:2] if isinstance(step, list | tuple) else ()
 
 
-def _foreign_releases(case: Case, history: History) -> Iterator[Finding]:
+def _with_owners(case: Case, history: History) -> Iterator[Reading]:
     """Without sessions, any process may release a lock. The other reading makes each process a session."""
-    if (pair := _first_foreign_release(history)) is None:
+    if not traits_of(case.model).is_lock or (pair := _first_foreign_release(history)) is None:
         return
     acquire, release = (history.operations[at] for at in pair)
-    verdict = None
+
+    def text(verdict: Verdict) -> str:
+        return (
+            f"process {show(release.process)} released a lock ({place_of(release)}) that process "
+            f"{show(acquire.process)} had acquired ({place_of(acquire)}). If only its holder may "
+            f"release the lock, {_consequence(verdict, case)}. Record the lock's owner in the field "
+            "`session` of every acquire and release"
+        )
+
+    def owned(operations: Iterable[Operation]) -> Reading:
+        return Reading(
+            Kind.FOREIGN_RELEASE, _owned(operations), case.model, text, keeps_facts=False
+        )
+
     if case.options.consistency == "linearizable":  # the history up to the release usually suffices
-        verdict = verdict_on(case, _owned(_until_return(history, release)))
-    if not isinstance(verdict, NotLinearizable):
-        verdict = verdict_on(case, _owned(history.operations))
-    if isinstance(verdict, Linearizable):
-        return
-    yield Finding.doubt(
-        Kind.FOREIGN_RELEASE,
-        f"process {show(release.process)} released a lock ({place_of(release)}) that process "
-        f"{show(acquire.process)} had acquired ({place_of(acquire)}). If only its holder may "
-        f"release the lock, {_consequence(verdict, case)}. Record the lock's owner in the field "
-        "`session` of every acquire and release",
-    )
+        yield owned(_until_return(history, release))
+    yield owned(history.operations)
 
 
 def _until_return(history: History, last: Operation) -> list[Operation]:

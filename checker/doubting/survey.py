@@ -62,7 +62,7 @@ def _invalidating(case: Case, verdict: Verdict) -> Iterator[Finding]:
     if any(isinstance(each, OF_TORN_END) for each in given.warnings):
         from gong.checker.doubting.torn_end import of_torn_end
 
-        yield from of_torn_end(case, given, verdict.counterexample)
+        yield from of_torn_end(case, given, verdict)
 
 
 def clients_of(case: Case) -> History:
@@ -87,7 +87,7 @@ def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]
     yield from recording.of_calls(case, history)
     if not isinstance(verdict, Linearizable | Valid):
         return
-    yield from readings.of_readings(case, history)
+    yield from readings.of_readings(case, history, verdict)
     yield from recording.of_keys(history, model)
     yield from recording.of_times(history)
     if is_built_in(model):

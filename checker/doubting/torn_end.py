@@ -9,45 +9,52 @@ from math import inf
 
 from msgspec import structs
 
-from gong.checker.doubting.readings import verdict_on
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.stages.case import Case
-from gong.checker.verdict import Counterexample, NotLinearizable
+from gong.checker.input.reading import Reading
+from gong.checker.stages.case import Case, listed
+from gong.checker.stages.readings import doubt_from
+from gong.checker.verdict import Invalid, NotLinearizable
 from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 from gong.history.errors import Torn, TruncatedFile, Unterminated
 from gong.history.formats.merge import FILES
 
 
-def of_torn_end(case: Case, history: History, found: Counterexample) -> Iterator[Finding]:
+def of_torn_end(
+    case: Case, history: History, verdict: NotLinearizable | Invalid
+) -> Iterator[Finding]:
     """Yield a doubt if a record that is lost, or may be cut, could have caused this violation."""
     has_one_end = history.has_invocations and FILES not in history.header
     for note in history.warnings:
         if isinstance(note, Torn | TruncatedFile) and not (has_one_end and history.has_issue_order):
-            text = f"{note}, and a missing operation could explain the violation"
-        elif isinstance(note, Unterminated) and not (
-            has_one_end and _is_earlier(case, history, found)
-        ):
+            yield _doubt(f"{note}, and a missing operation could explain the violation")
+        elif isinstance(note, Unterminated):
             text = f"{note}, which could explain the violation; if it is whole, add the newline"
-        else:
-            continue
-        yield Finding.doubt(Kind.TRUNCATED_FILE, text, invalidates=True)
+            doubt = _of_last_line(case, history, verdict, text) if has_one_end else _doubt(text)
+            yield from filter(None, [doubt])
 
 
-def _is_earlier(case: Case, history: History, found: Counterexample) -> bool:
-    """Return whether the history has a violation before the operation of its last line began."""
+def _doubt(text: str) -> Finding:
+    return Finding.doubt(Kind.TRUNCATED_FILE, text, invalidates=True)
+
+
+def _of_last_line(
+    case: Case, history: History, verdict: NotLinearizable | Invalid, text: str
+) -> Finding | None:
+    """Return the doubt, unless the history has a violation before the operation of its last line began."""
     operations = history.operations
     if history.has_issue_order:  # if the last line is an invocation, no result rests on it
         began = max(operations, key=lambda o: -inf if o.return_ is None else o.return_).call
     else:
         began = max(operations, key=lambda o: (o.line or 0, -o.call)).call
-    returns = (operations[index].return_ for index in found.operations)
+    returns = (operations[index].return_ for index in verdict.counterexample.operations)
     if max((each for each in returns if each is not None), default=inf) < began:
-        return True
+        return None
     if isinstance(case.model, GuaranteeModel):
-        return False
-    clients = case.history.operations if isinstance(case.history, History) else case.history
-    return isinstance(verdict_on(case, _until(clients, began)), NotLinearizable)
+        return _doubt(text)
+    earlier = _until(listed(case.history), began)
+    reading = Reading(Kind.TRUNCATED_FILE, earlier, case.model, lambda _: text, keeps_facts=False)
+    return doubt_from([reading], verdict, case)
 
 
 def _until(operations: Sequence[Operation], rank: int) -> list[Operation]:

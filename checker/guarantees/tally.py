@@ -12,6 +12,7 @@ from gong.checker.guarantees.rows import Row, tokens
 from gong.checker.input.scope import why_untested
 from gong.checker.values import Value, show, token, value_of
 from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
+from gong.findings import Kind
 
 Line = tuple[Row, str]
 """An operation of an explanation, and what to say about it."""
@@ -35,6 +36,8 @@ class Tally:
     """The first example of each anomaly, by its name."""
     undecided: str | None = None
     """Why the history may have an anomaly that was not found."""
+    doubt: Kind = field(default=Kind.NOT_CHECKED, kw_only=True)
+    """The kind of that reason."""
     lacking: str | None = None
     """Which operations the history lacks for a pass."""
     _lists: dict[str, list[tuple[Value, Hashable]]] = field(default_factory=dict)
@@ -51,9 +54,10 @@ class Tally:
         whole = [(row.operation, words) for row, words in lines]
         self.examples[anomaly] = counterexample_of(anomaly, key, summary, whole, reason)
 
-    def cannot_pass(self, key: Value, reason: str) -> None:
+    def cannot_pass(self, key: Value, reason: str, doubt: Kind = Kind.NOT_CHECKED) -> None:
         """Make the verdict undecided, unless there is an anomaly. The first reason is kept."""
-        self.undecided = self.undecided or _on_key(key, reason)
+        if self.undecided is None:
+            self.undecided, self.doubt = _on_key(key, reason), doubt
 
     def require_acknowledged(self, f: str) -> None:
         """Withhold a pass unless the figure `acknowledged`, which counts `f`, is positive."""
@@ -118,9 +122,11 @@ class Tally:
         if self.examples:
             return Invalid(guarantee, next(iter(self.examples.values())), self, statistics)
         if self.undecided is not None:
-            return Undecided(self.undecided, statistics, self)
+            return Undecided(self.undecided, statistics, self, doubt=self.doubt)
         if self.lacking is not None:
-            return Undecided(self.lacking, statistics, self, lacks_operations=True)
+            return Undecided(
+                self.lacking, statistics, self, lacks_operations=True, doubt=Kind.NO_RESULT
+            )
         return Valid(guarantee, self, statistics)
 
     def as_json(self) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from gong.checker.limits import watched
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.values import show
 from gong.checker.verdict import Invalid, Undecided, Valid
+from gong.findings import Kind
 from gong.history import History
 
 DUPLICATE_ID: Final = "duplicate id"
@@ -38,7 +39,8 @@ class UniqueIds(GuaranteeModel):
                     second.setdefault(one, operation)
             if None in first:
                 where = place(first[None].operation)
-                tally.cannot_pass(group[0].key, f"a generate succeeded without an ID ({where})")
+                reason = f"a generate succeeded without an ID ({where})"
+                tally.cannot_pass(group[0].key, reason, Kind.UNCHECKED_RESULT)
             most = max(most, len(done))
             tally.add("attempted", len(group))
             tally.add("acknowledged", len(done))

@@ -9,17 +9,19 @@ For the others, a pass must hold in both cases.
 """
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from gong.checker.input.outside import guarding
+from gong.checker.input.reading import Reading
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.checker.models.classes.snapshots import restored
-from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+from gong.checker.verdict import Undecided, Verdict
+from gong.findings import Kind
 from gong.history import Operation, Outcome
 from gong.history.python_calls import is_interruption
 from gong.history.ranks import ranks_of
@@ -57,28 +59,28 @@ def with_exceptions(operations: Sequence[Operation], model: Model) -> Sequence[O
     return _with_results(operations, results)
 
 
-def doubting_exceptions(
-    verdict: Linearizable,
-    given: Sequence[Operation],
-    checked: Sequence[Operation],
-    recheck: Callable[[list[Operation]], Verdict],
-) -> Verdict:
-    """Return the pass, or "undecided" if it needs an instance's exception to have an unknown outcome."""
+def with_all_exceptions(
+    given: Sequence[Operation], checked: Sequence[Operation], model: Model
+) -> Iterator[Reading]:
+    """Yield the history in which an instance's exceptions are results, if some were checked as unknown."""
     kinds = _of_instance(given)
     unknown = {(o.f, o.pycall.raised) for o in checked if o.pycall and o.outcome is Outcome.UNKNOWN}
     doubted = sorted(unknown.intersection(kinds.values()))
-    if not doubted:
-        return verdict
-    strict = recheck(_with_results(given, dict.fromkeys(kinds, True)))
-    if not isinstance(strict, NotLinearizable):
-        return verdict if isinstance(strict, Linearizable) else strict
-    return Undecided(
-        f"the object raised {', '.join(f'{name} from {f}' for f, name in doubted)}, which no order "
-        "of the calls explains. That is a violation, such as a race, unless the exception reports "
-        "a timeout or a lost connection. If it does, declare that by deriving its class from "
-        "TimeoutError or ConnectionError, or by raising it from one of them",
-        verdict.statistics,
-    )
+
+    def text(strict: Verdict) -> str:
+        raised = ", ".join(f"{name} from {f}" for f, name in doubted)
+        finding = "which no order of the calls explains. That is"
+        if isinstance(strict, Undecided):
+            finding = f"and gong found no order that explains it ({strict.reason}). That may be"
+        return (
+            f"the object raised {raised}, {finding} a violation, such as a race, unless the "
+            "exception reports a timeout or a lost connection. If it does, declare that by deriving "
+            "its class from TimeoutError or ConnectionError, or by raising it from one of them"
+        )
+
+    if doubted:
+        settled = _with_results(given, dict.fromkeys(kinds, True))
+        yield Reading(Kind.UNEXPLAINED_EXCEPTION, settled, model, text)
 
 
 def _of_instance(operations: Sequence[Operation]) -> dict[int, _Kind]:

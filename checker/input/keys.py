@@ -4,7 +4,7 @@ A wrong split passes a history in which two keys got the same ticket, and a miss
 correct history. A reader of files cannot tell, so it keeps both; see `gong.history.schema.readings`.
 """
 
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -13,11 +13,12 @@ from gong.checker.budget import Budget, Meter
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.interpretation import Interpreter
+from gong.checker.input.reading import Reading
 from gong.checker.limits import LimitReached, limited
 from gong.checker.model import ILLEGAL, Model, State
 from gong.checker.models.built_in import is_built_in
 from gong.checker.values import token
-from gong.checker.verdict import Undecided, Verdict
+from gong.findings import Kind
 from gong.history import History, Operation, Outcome
 from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair
 from gong.history.schema.readings import settled, unsplit
@@ -33,20 +34,15 @@ def with_keys_for[Given](given: Given, model: Model) -> Given:
     return settled(given, partial(_is_keyed, model=model))
 
 
-def doubting_keys(
-    verdict: Verdict, history: object, recheck: Callable[[History], Verdict]
-) -> Verdict:
-    """Return the verdict, or "undecided" if the model takes another reading with another verdict."""
-    if not isinstance(history, History) or history.other_reading is None:
-        return verdict
-    if isinstance(verdict, Undecided) or recheck(unsplit(history)).kind is verdict.kind:
-        return verdict
-    return Undecided(
-        "the model accepts the values both whole and as [key value] pairs, and the verdict may "
-        "depend on that. Pass --keyed if each key is a separate object, or --no-keyed if not; in "
-        "Python, pass keyed=True or keyed=False to gong.load",
-        verdict.statistics,
-    )
+def without_split(history: object, model: Model) -> Iterator[Reading]:
+    """Yield the history with whole values, if the model takes them in either way."""
+    if isinstance(history, History) and history.other_reading is not None:
+        text = (
+            "the model accepts the values both whole and as [key value] pairs, and the verdict may "
+            "depend on that. Pass --keyed if each key is a separate object, or --no-keyed if not; "
+            "in Python, pass keyed=True or keyed=False to gong.load"
+        )
+        yield Reading(Kind.UNCLEAR_KEYS, unsplit(history), model, lambda _: text)
 
 
 def _is_keyed(whole: History, by_key: History, model: Model) -> bool | None:

@@ -1,10 +1,10 @@
-"""Doubt a violation that rests on the order of one process's calls within one tick of its clock.
+"""Find the reading for a violation that may rest on the order of one process's calls within one tick of its clock.
 
 Finished operations may come in any order, so only their times say which call a process issued first.
 Linearizability does not depend on that, but the guarantees that respect the order of a process do.
 """
 
-from collections.abc import Callable, Container, Hashable, Sequence
+from collections.abc import Container, Hashable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -12,47 +12,44 @@ from msgspec import structs
 
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import place_of
+from gong.checker.input.reading import Reading
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
-from gong.checker.verdict import Invalid, NotLinearizable, Undecided, Verdict
+from gong.checker.verdict import Invalid, NotLinearizable, Verdict
+from gong.findings import Kind
 from gong.history import History, Operation, Outcome
 
 _COMPARED_MAX: Final = 100
 """This bounds the work if a clock has thousands of calls in each tick."""
 
 
-def doubting_ties(
-    verdict: Verdict,
-    history: object,
-    model: Model,
-    consistency: str,
-    recheck: Callable[[History], Verdict],
-) -> Verdict:
-    """Return the verdict, or "undecided" if there is no violation without the order of equal calls."""
+def without_ties(
+    verdict: Verdict, history: object, model: Model, consistency: str
+) -> Iterator[Reading]:
+    """Yield the history without the order of equal calls, if a violation could rest on that order."""
     if not isinstance(history, History) or not isinstance(verdict, NotLinearizable | Invalid):
-        return verdict
+        return
     is_transactional = traits_of(model).is_transactional
     needs_order = consistency != "linearizable"
     if isinstance(model, GuaranteeModel):
         needs_order = is_transactional
     if history.has_issue_order or not needs_order:
-        return verdict
+        return
     ties = _ties(history.operations)
     if not is_transactional:  # `sequential.chains` orders these by their returns
         ties = [tie for tie in ties if not _is_ordered(tie)]
     if not ties:
-        return verdict
+        return
     involved = set(verdict.counterexample.operations)
-    if isinstance(recheck(_without_order(history, ties, involved)), NotLinearizable | Invalid):
-        return verdict
     first, second, *_ = max(ties, key=lambda tie: sum(o.index in involved for o in tie))
-    return Undecided(
+    text = (
         "the history has a violation if calls within one tick were issued in the order of their "
         f"lines, such as those of process {first.process} in {place_of(first)} and "
         f"{place_of(second)}. To settle their order, record finer times, or events, or session "
-        "and seq",
-        verdict.statistics,
+        "and seq"
     )
+    unordered = _without_order(history, ties, involved)
+    yield Reading(Kind.UNRELIABLE_TIMES, unordered, model, lambda _: text)
 
 
 def tick_of(operations: Sequence[Operation]) -> int:

@@ -28,6 +28,7 @@ from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import CoreEvidence
 from gong.checker.verifier.conditions import RemainingHistory
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
+from gong.findings import Kind
 from gong.history import Operation, Outcome
 
 STRICT_PROOFS: Final = "GONG_STRICT_PROOFS"
@@ -101,7 +102,8 @@ def confirmed(
             verdict = replace(verdict, counterexample=unshrunk or found)
             return _as_suspicion(verdict, operations, model, meter.rest().exhausted())
         elif flaw is not None:
-            return Undecided(_refutation(flaw, model, declared), verdict.statistics)
+            reason = _refutation(flaw, model, declared)
+            return Undecided(reason, verdict.statistics, doubt=Kind.UNCONFIRMED_VIOLATION)
         is_proved = is_proved or is_valid is False
     shrinking_s = verdict.shrinking_s + perf_counter() - started
     return replace(verdict, is_confirmed=is_proved, shrinking_s=shrinking_s)
@@ -145,7 +147,8 @@ def _as_suspicion(
     reason = f"gong found a proof {source}, but its verifier could not confirm it"
     reason += f" before {limit}" if limit else ""
     # The check has stopped at this key, so nothing is known about the others.
-    return Undecided(reason, replace(verdict.statistics, partitions=1), hard_keys=(hard,))
+    statistics = replace(verdict.statistics, partitions=1)
+    return Undecided(reason, statistics, hard_keys=(hard,), doubt=Kind.UNCONFIRMED_VIOLATION)
 
 
 def _with_grace(meter: Meter) -> Meter:

@@ -41,6 +41,7 @@ from gong.checker.mvcc.unlocated import skipped_puts
 from gong.checker.mvcc.writers import Writers
 from gong.checker.values import Value
 from gong.checker.verdict import Invalid, Undecided, Valid
+from gong.findings import Kind
 from gong.history import History, HistoryError
 
 _STRICT: Final = "strict-serializable"
@@ -86,7 +87,7 @@ class MvccStore(GuaranteeModel):
                 if self.allows_initial_events:
                     otherwise = next(iter(tally.examples.values())).explanation.splitlines()
                     again.summary = ["Without initial events, this is a violation:", *otherwise]
-                    again.undecided = _MAY_BE_INITIAL
+                    again.undecided, again.doubt = _MAY_BE_INITIAL, Kind.UNCONFIRMED_VIOLATION
                     return again.verdict(guarantee, 1)
                 tally.summary.append(f"Note: {_MAY_BE_INITIAL}.")
         return tally.verdict(guarantee, 1)

@@ -65,6 +65,7 @@ from gong.checker.verdict import (
     Verdict,
     Witness,
 )
+from gong.findings import Kind
 from gong.history import Operation, Outcome
 
 ENGINE: Final = "positions"
@@ -129,7 +130,7 @@ def check(
             also = {"linearizable": linear} if order is Consistency.MDL else {}
             return NotLinearizable(counterexample, statistics, also)
         case OutOfBudget(reason):
-            return Undecided(reason, replace(statistics, engines={}))
+            return Undecided(reason, replace(statistics, engines={}), doubt=Kind.NOT_CHECKED)
 
 
 def _in_real_time(

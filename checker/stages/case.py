@@ -20,6 +20,7 @@ from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import NotLinearizable, Statistics, Undecided, Verdict
+from gong.findings import Kind
 from gong.history import History, Operation
 from gong.history.files.columnar import columns_of
 from gong.history.ranks import with_distinct_ranks
@@ -107,7 +108,8 @@ class Case:
             with limited(self.meter):
                 return stages()
         except LimitReached as why:
-            return Undecided(f"{why} before the search ended", Statistics.of(self.unvalidated))
+            statistics = Statistics.of(self.unvalidated)
+            return Undecided(f"{why} before the search ended", statistics, doubt=Kind.NOT_CHECKED)
         except IncomparableError as why:
             raise OperationError(f"{place_of_incomparable(self.unvalidated)}: {why}") from why
 

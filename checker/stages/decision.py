@@ -35,6 +35,7 @@ from gong.checker.stages.engines import new_task, run_plan
 from gong.checker.support.progress import preferring
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import Invalid, Linearizable, Statistics, Undecided, Verdict
+from gong.findings import Kind
 from gong.history import History
 
 
@@ -59,7 +60,7 @@ def decide_guarantee(case: Case, model: GuaranteeModel) -> tuple[Verdict, ValidH
             whole = valid if isinstance(valid, History) else History(operations=valid)
             verdict = model.decide(whole, case.options.consistency, case.options.engine)
     except LimitReached as why:
-        verdict = Undecided(f"{why} before the check ended")
+        verdict = Undecided(f"{why} before the check ended", doubt=Kind.NOT_CHECKED)
     except IncomparableError as why:
         raise OperationError(f"{place_of_incomparable(listed(valid))}: {why}") from why
     if isinstance(verdict, Invalid):
@@ -93,7 +94,9 @@ def _without_engines(case: Case) -> Decision | None:
 
         operations = listed(history)
         validate_against_model(operations, model)
-        return Undecided(reason, Statistics.of(operations), lacks_operations=True)
+        return Undecided(
+            reason, Statistics.of(operations), lacks_operations=True, doubt=Kind.NO_RESULT
+        )
     again = partial(recheck, history, options)
     if (variants := plan.plan_of(model).variants) is not None:
         choose = lazy_engines.variant_chooser(variants)

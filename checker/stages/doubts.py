@@ -6,7 +6,6 @@ Each function refuses the input, or adds a caveat to the verdict.
 # ruff: noqa: PLC0415 - see `gong.checker.stages`
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
-from functools import partial
 
 from gong.checker.budget import WORK_PER_S, Budget, Meter
 from gong.checker.errors import ModelError, VariantError
@@ -19,7 +18,7 @@ from gong.checker.models.built_in import is_built_in
 from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
 from gong.checker.stages.decision import recheck
 from gong.checker.support.progress import note_violation
-from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Verdict
+from gong.checker.verdict import Invalid, NotLinearizable, Verdict
 from gong.history import History
 
 
@@ -91,13 +90,6 @@ def of_recording(case: Case, verdict: Verdict) -> Verdict:
         from gong.checker.input.recorded_calls import questioned
 
         verdict = questioned(verdict, case.history, header, case.model)
-        if isinstance(verdict, Linearizable) and verdict.caveat and case.unvalidated:
-            from gong.checker.input.exceptions import doubting_exceptions
-
-            again = partial(
-                recheck, options=case.options, model=case.model, meter=case.meter, shrink=False
-            )
-            verdict = doubting_exceptions(verdict, case.unvalidated, listed(case.history), again)
     return with_forwarded(verdict, header)
 
 

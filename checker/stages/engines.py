@@ -27,6 +27,7 @@ from gong.checker.linearizability.witness import interleave, replay
 from gong.checker.model import Model
 from gong.checker.stages.case import Options, Unshrunk, ValidHistory
 from gong.checker.verdict import Linearizable, Statistics, Undecided, Witness
+from gong.findings import Kind
 from gong.history import History
 
 _BYTES_PER_OPERATION: Final = 110
@@ -141,7 +142,8 @@ def _concluded(
     try:
         return Linearizable(Witness(_replayed(task, result)), statistics)
     except LimitReached as why:
-        return Undecided(f"{why} while the order that was found was replayed", statistics)
+        reason = f"{why} while the order that was found was replayed"
+        return Undecided(reason, statistics, doubt=Kind.NOT_CHECKED)
 
 
 def _replayed(task: Task, found: HistoryAccepted) -> Sequence[int]:

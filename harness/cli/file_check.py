@@ -31,6 +31,7 @@ from gong.checker.stages.engines import tracing
 from gong.checker.stages.explanation import with_counts
 from gong.checker.support.garbage import without_gc
 from gong.checker.verdict import formal_verdict
+from gong.findings import Kind
 from gong.harness.cli.caveats import Remarks, add_remarks, caveats_of, explaining_lack, remarks_on
 from gong.harness.cli.check_progress import showing_progress
 from gong.harness.cli.models import Specification, initial_value, reporting_errors_of
@@ -82,7 +83,8 @@ class Checked(NamedTuple):
         )
         first, *rest = words.split("\n  ")
         if result["doubts"]:
-            doubted_verdict = Undecided(result["reason"], self.verdict.statistics)
+            kind = Kind(result["doubts"][0]["name"])
+            doubted_verdict = Undecided(result["reason"], self.verdict.statistics, doubt=kind)
             first = in_words(doubted_verdict, result["consistency"], result["seconds"], ())
             negation = {True: "", False: "NOT ", None: "perhaps "}[result["valid"]]
             first += (
@@ -217,7 +219,7 @@ def _of_files(history: History, files: Sequence[str]) -> dict[str, Any]:
 
 def without_history(reason: str, load_s: float = 0.0) -> Checked:
     """Return the result for a history that was not loaded."""
-    verdict = Undecided(reason)
+    verdict = Undecided(reason, doubt=Kind.NOT_CHECKED)
     return Checked(History(operations=()), verdict, _result(verdict, None, load_s=load_s), None)
 
 
@@ -235,7 +237,7 @@ def _reviewed(
         from gong.harness.cli.review import doubt_about_pass  # noqa: PLC0415 - only without a model
 
         if doubt := doubt_about_pass(specified):
-            verdict = Undecided(doubt, verdict.statistics)
+            verdict = Undecided(doubt, verdict.statistics, doubt=Kind.INFERRED_MODEL)
     if not isinstance(verdict, NotLinearizable | Invalid):
         return verdict, specified, {"notes": notes}
     from gong.harness.cli.review import review  # noqa: PLC0415 - only for a violation
@@ -255,7 +257,8 @@ def _reviewed(
         return verdict, specified, fields
     fields |= {"is_violation_doubted": True, "suspected": as_json(verdict)["counterexample"]}
     findings = verdict.findings if isinstance(verdict, Invalid) else None
-    return Undecided(found.doubt, verdict.statistics, findings), specified, fields
+    doubted = Undecided(found.doubt, verdict.statistics, findings, doubt=Kind.INFERRED_MODEL)
+    return doubted, specified, fields
 
 
 def _verdicts(
@@ -285,7 +288,8 @@ def _verdicts(
                 verdicts[name] = explaining_lack(verdict, history, model)
     for name in names[len(verdicts) :]:
         known = first_line.violation
-        verdicts[name] = with_counts(Undecided(INTERRUPTED), history) if known is None else known
+        interrupted = Undecided(INTERRUPTED, doubt=Kind.NOT_CHECKED)
+        verdicts[name] = with_counts(interrupted, history) if known is None else known
     return verdicts
 
 

@@ -29,6 +29,7 @@ from gong.checker import (
 )
 from gong.checker.assertion import ConsistencyError, assert_consistent, failure_text
 from gong.checker.formal import check
+from gong.findings import Kind
 from gong.harness.report.remarks import remarks_of
 from gong.harness.run.result import RunResult
 from gong.harness.testing.errors import NotJudged, RunFailed
@@ -270,7 +271,7 @@ class Evidence:
         except (CheckerError, HistoryError) as why:
             return f"cannot be checked against model {model.name}: {why}"
         if mistake := self._mistake(recording, verdict):
-            verdict = Undecided(mistake)
+            verdict = Undecided(mistake, doubt=Kind.MISTAKE)
         self._verdicts[id(recording)] = verdict
         if isinstance(verdict, NotLinearizable | Invalid):
             return failure_text(with_faults(verdict, history, model), consistency)

@@ -15,6 +15,7 @@ from gong.checker.linearizability.columnar.operations import (
 from gong.checker.linearizability.engine import HistoryAccepted, Progress, Result, Task
 from gong.checker.values import value_of
 from gong.checker.verdict import Statistics, Undecided
+from gong.findings import Kind
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import judge_registers
@@ -41,6 +42,6 @@ def run(task: Task) -> Result:
             return Progress(statistics=Statistics(partitions=found.objects), contradiction=found)
         case "stopped":
             reason = f"the time limit of {task.meter.budget.time_limit_s:g} s was reached"
-            return Undecided(reason, Statistics(partitions=found.objects))
+            return Undecided(reason, Statistics(partitions=found.objects), doubt=Kind.NOT_CHECKED)
         case _:
             return None

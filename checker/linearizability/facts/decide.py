@@ -16,6 +16,7 @@ from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict, Witness
 from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
+from gong.findings import Kind
 from gong.history import Operation
 from gong.history.formats.extra_fields import odd_stamp
 
@@ -84,7 +85,13 @@ def under_facts[ViolationT](
             began, turn = meter.spent, 2 * turn
     except LimitReached as why:
         reason = f"{why} before the search ended"
-        return Undecided(reason, check.statistics, hard_keys=check.hard_keys(), assumptions=facts)
+        return Undecided(
+            reason,
+            check.statistics,
+            hard_keys=check.hard_keys(),
+            assumptions=facts,
+            doubt=Kind.NOT_CHECKED,
+        )
     if is_valid:
         order = _replayed(check, operations, model)
         return Linearizable(Witness(order), check.statistics, assumptions=facts)
@@ -113,7 +120,7 @@ def _violation(check: FactCheck, operations: Sequence[Operation], model: Model) 
         "the search reported a violation, but gong's independent verifier found a valid order. "
         "Check that `step` depends only on the state and the action. If so, this is a bug in gong"
     )
-    return Undecided(reason, check.statistics, assumptions=facts)
+    return Undecided(reason, check.statistics, assumptions=facts, doubt=Kind.UNCONFIRMED_VIOLATION)
 
 
 def guided(

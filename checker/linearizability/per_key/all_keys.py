@@ -17,6 +17,7 @@ from gong.checker.linearizability.witness import merge
 from gong.checker.model import defines
 from gong.checker.support.progress import note_key
 from gong.checker.verdict import Counterexample, Statistics, Undecided
+from gong.findings import Kind
 from gong.history import Operation
 
 
@@ -96,11 +97,12 @@ class _Keys:
                 )
                 for key, why in self._undecided.items()
             ]
-            return Undecided(reason, statistics, hard_keys=tuple(hard))
+            return Undecided(reason, statistics, hard_keys=tuple(hard), doubt=Kind.NOT_CHECKED)
         try:
             order = tuple(merge(self._orders.values()))
         except LimitReached as why:
-            return Undecided(f"{why} while the order that was found was replayed", statistics)
+            reason = f"{why} while the order that was found was replayed"
+            return Undecided(reason, statistics, doubt=Kind.NOT_CHECKED)
         return HistoryAccepted(order, statistics, unreplayed=self._operations)
 
     def _record(self, key: Hashable, label: str, found: Found) -> None:

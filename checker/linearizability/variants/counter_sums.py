@@ -19,6 +19,7 @@ from gong.checker.model import Model
 from gong.checker.models.counter import Counter, SilentCounter, SumAfter, SumBefore
 from gong.checker.values import token
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+from gong.findings import Kind
 from gong.history import History, Operation, Outcome
 from gong.history.columns import NUMBER, Columns
 
@@ -88,6 +89,7 @@ def _check_sums(
         f"the sums before them ({why.removesuffix('.')}). The history is linearizable without "
         "these numbers, so omit them if they mean something else",
         replace(verdict.statistics, engines={}),
+        doubt=Kind.UNCHECKED_RESULT,
     )
 
 

@@ -87,11 +87,13 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
             kind=Kind.CUT_SHORT,
         )
     is_broken = isinstance(run.verdict, Unconfirmed)
-    kind = Kind.UNCONFIRMED_VIOLATION if is_broken else Kind.NOT_CHECKED
     if isinstance(run.verdict, Undecided):
         has_results = run.timeline.timings.has(Outcome.OK).count(1) > 0
         is_empty = not is_broken and (not has_results or run.verdict.lacks_operations)
-        subject = NOTHING_TO_CHECK if is_empty else ""
+        kind, subject = run.verdict.doubt, ""
+        # A run may accept "no result" for a workload that only writes. That must not pass an empty run.
+        if is_empty and kind is not Kind.MISTAKE:
+            kind, subject = Kind.NOT_CHECKED, NOTHING_TO_CHECK
         yield Finding(Level.INCONCLUSIVE, run.verdict.reason, kind=kind, subject=subject)
     quiet = run.observed.healing.quiet
     if is_broken and quiet and quiet.ending == "no effect":
@@ -150,7 +152,7 @@ def check_run(
         history, observed.start.client, model, invariants, is_violated=is_violated
     ):
         checked.doubts.clear()  # the mistake may have caused them
-        return Undecided(mistake), checked
+        return Undecided(mistake, doubt=Kind.MISTAKE), checked
     if isinstance(verdict, Linearizable) and verdict.caveat:
         checked.hints.append(verdict.caveat)
     elif isinstance(verdict, NotLinearizable) and verdict.confirmation and not verdict.is_confirmed:
@@ -217,9 +219,10 @@ def check_model(model: Model, history: History, guarantee: str, budget: Budget) 
     except (Exception, SystemExit) as why:
         cause = (isinstance(why, CheckerError) and why.__cause__) or why
         if not is_built_in(model) and place_in_user_code(cause):
-            return Undecided(f"the model {model.name} raised {with_place(cause)}")
+            reason = f"the model {model.name} raised {with_place(cause)}"
+            return Undecided(reason, doubt=Kind.NOT_CHECKED)
         if isinstance(why, CheckerError):  # the model cannot interpret the responses
-            return Undecided(str(why))
+            return Undecided(str(why), doubt=Kind.NOT_CHECKED)
         raise
 
 
@@ -233,9 +236,11 @@ def _check_invariants(
     # An invariant may rely on the final reads, so it could accuse a run that was cut short.
     if observed.lacks_final_reads or observed.streaming.alarm:
         reason = "the invariants were not checked, because the run is incomplete"
-        return Undecided(reason, lacks_operations=True)
+        return Undecided(reason, lacks_operations=True, doubt=Kind.NOT_CHECKED)
     if not any(operation.outcome is Outcome.OK for operation in history.operations):
-        return Undecided("too quiet: no operation succeeded", lacks_operations=True)
+        return Undecided(
+            "too quiet: no operation succeeded", lacks_operations=True, doubt=Kind.NO_RESULT
+        )
     names = {operation.f for operation in history.operations}
     names.update(str(event.f) for event in history.annotations)
     sound, typos = [], []
@@ -270,8 +275,10 @@ def _check_invariants(
         if typos and isinstance(verdict, Invalid):
             verdict = try_each(sound)
             if not isinstance(verdict, Invalid):
-                return Undecided(f"{typos[0]}, so the violation that it reports may be false")
+                reason = f"{typos[0]}, so the violation that it reports may be false"
+                return Undecided(reason, doubt=Kind.MISTAKE)
     except UserCodeError as mistake:
-        return Undecided(str(mistake), lacks_operations=isinstance(mistake, TooFewEffects))
+        is_empty = isinstance(mistake, TooFewEffects)
+        return Undecided(str(mistake), lacks_operations=is_empty, doubt=Kind.NOT_CHECKED)
     has_time = isinstance(verdict, Invalid) and verdict.counterexample.operations
     return with_faults(verdict, history, is_of_state=True) if has_time else verdict

@@ -16,6 +16,7 @@ from gong.checker.explain.explanation import Explanation
 from gong.checker.guarantees.tally import Tally
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
+from gong.findings import Kind
 from gong.harness.errors import TooFewEffects, UserCodeError
 from gong.harness.run.observations import Quiet
 from gong.harness.user_code import user_code
@@ -144,7 +145,8 @@ def check_invariants(
     if tally.examples:
         tally.summary += (f"Not confirmed by waiting: {each}." for each in unconfirmed)
     elif quiet is not None and unconfirmed:
-        return Unconfirmed(_why_unconfirmed(unconfirmed, quiet, invariants), findings=tally)
+        reason = _why_unconfirmed(unconfirmed, quiet, invariants)
+        return Unconfirmed(reason, findings=tally, doubt=Kind.UNCONFIRMED_VIOLATION)
     if quiet is not None:
         _account_for_wait(quiet, tally)
     return tally.verdict(guarantee_of(invariants), keys=1)

@@ -8,7 +8,7 @@ import pytest
 
 import gong
 from gong.checker import UndecidedError, UnsupportedError
-from gong.checker.doubting import readings
+from gong.checker.stages import readings
 from tests.support.command_line import caller
 
 

@@ -1,0 +1,51 @@
+"""Check the other readings of a history. One that has another verdict is a doubt."""
+
+from collections.abc import Iterable
+
+from msgspec import structs
+
+from gong.checker.assumptions import NO_ASSUMPTIONS
+from gong.checker.budget import Meter
+from gong.checker.errors import CheckerError
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.guarantee_lists import holds
+from gong.checker.input.reading import Reading
+from gong.checker.stages.case import Case
+from gong.checker.stages.decision import decide_guarantee, recheck
+from gong.checker.stages.doubts import guarding
+from gong.checker.verdict import Undecided, Verdict
+from gong.findings import Finding, Kind
+
+
+def doubt_from(readings: Iterable[Reading], verdict: Verdict, case: Case) -> Finding | None:
+    """Return the doubt of the first reading that is not shown to have this verdict.
+
+    The readings of a pass get the rest of the budget. The explanation of a violation may have used that
+    up, so its readings get the budget anew.
+    """
+    is_valid = holds(verdict)
+    if is_valid is None:
+        return None
+    meter = case.meter if is_valid else Meter(case.meter.budget)
+    for reading in readings:
+        if holds(other := _verdict_in(reading, case, meter.rest())) is not is_valid:
+            text = reading.text(other)
+            return Finding.doubt(reading.kind, text, reading.subject, invalidates=not is_valid)
+    return None
+
+
+def _verdict_in(reading: Reading, case: Case, meter: Meter) -> Verdict:
+    history, model, options = reading.history, reading.model, case.options
+    options = structs.replace(
+        options,
+        shrink=False,
+        consistency=reading.consistency or options.consistency,
+        assumptions=options.assumptions if reading.keeps_facts else NO_ASSUMPTIONS,
+    )
+    try:
+        if isinstance(model, GuaranteeModel):
+            return decide_guarantee(Case(history, model, meter, options), model)[0]
+        with guarding(case):
+            return recheck(history, options, model, meter)
+    except CheckerError as why:  # the history itself was accepted, so this is no bad input
+        return Undecided(str(why), doubt=Kind.NOT_CHECKED)
