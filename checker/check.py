@@ -5,7 +5,7 @@ lazy from concurrent.futures import Executor
 
 from gong.checker.budget import Budget
 from gong.checker.formal import INITIAL, Initial, case_of, verdict_on
-from gong.checker.known.conclusion import Conclusion
+from gong.checker.known.conclusion import Declared
 from gong.checker.model import Model
 from gong.checker.stages.case import HasOperations
 from gong.checker.values import Value
@@ -73,5 +73,5 @@ def check(
         shrink=shrink, partitioned=partitioned, executor=executor, proposed=proposed,
         trust_stamps=trust_stamps, effect_within_s=effect_within_s,
     )  # fmt: skip
-    conclusion = Conclusion.declaring(known_failure, case.model)
-    return conclusion.of(case, verdict_on(case))
+    declared = Declared.read(known_failure, case.model)
+    return declared.concluded(case, verdict_on(case))

@@ -1,7 +1,8 @@
 """The names by which `--known-failure` can refer to the findings of a check, and their validation."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from difflib import get_close_matches
 from typing import Final
 
 from gong.checker.causal import explain as causal
@@ -10,11 +11,11 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees import bank, counter_bounds, echo, eventual_counter, unique_ids
 from gong.checker.guarantees.kafka import contents, delivery, order
-from gong.checker.known.declarations import Declaration, closest_name
 from gong.checker.model import Model
 from gong.checker.models import isolation
 from gong.checker.models.built_in import is_built_in
 from gong.checker.mvcc import findings as mvcc
+from gong.conclusion import Declaration
 from gong.findings import Column, Kind
 
 NAMES: Final = (
@@ -50,6 +51,15 @@ NAMES: Final = (
     mvcc.WRONG_PROGRESS,
 )
 """A name that is missing here cannot be declared, so a test compares these with the sources of the models."""
+_SIMILARITY_MIN: Final = 0.8
+"""Two swapped letters leave this much of a name with five."""
+
+
+def closest_name(name: str, names: Collection[str]) -> str | None:
+    """Return the name of which this one seems to be a misspelling."""
+    plain = {each.casefold(): each for each in names}
+    close = get_close_matches(name.casefold(), plain, n=1, cutoff=_SIMILARITY_MIN)
+    return plain[close[0]] if close else None
 
 
 def declaration_for_check(value: object, model: Model | None, option: str) -> Declaration:

@@ -6,7 +6,7 @@ a violation, so each one that this finds is in the real history too.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from math import inf
 from typing import Any
 
@@ -16,11 +16,12 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.lost_writes import RegisterHistory, holds_values
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.tally import Tally
-from gong.checker.known.declarations import MISSED_WRITE, UNDECIDED, Sighting
 from gong.checker.model import ANYWHERE, Model
 from gong.checker.models.built_in import traits_of
 from gong.checker.values import token
 from gong.checker.verdict import Counterexample, Invalid, NotLinearizable, Undecided, Verdict
+from gong.conclusion import MISSED_WRITE, UNDECIDED
+from gong.findings import Finding, Kind, Level
 from gong.history import History, Operation, Outcome
 
 _WORK_MAX, _WORK_OF_A_CHECK = 400_000, 2_000
@@ -60,25 +61,29 @@ def end_of(operation: Operation) -> int:
     return int(operation.return_time or operation.call_time)
 
 
-def sightings_in(verdict: Verdict, history: History, model: Model | None) -> Iterator[Sighting]:
+def anomaly(name: str, text: str = "") -> Finding:
+    """Return one anomaly of a history, which a declaration may accept."""
+    return Finding(Level.VIOLATION, text, kind=Kind.VIOLATION, subject=str(name))
+
+
+def sightings_in(verdict: Verdict, history: History, model: Model | None) -> Iterator[Finding]:
     """Yield the anomalies that a verdict names, beginning with that of its counterexample."""
     if isinstance(verdict, Undecided) and not verdict.lacks_operations:
-        yield Sighting(anomaly=UNDECIDED)
+        yield anomaly(UNDECIDED)
     if not isinstance(verdict, NotLinearizable | Invalid):
         return
     found = verdict.counterexample
     cited = _cited(found, history.operations)
     evidence = found.without_faults  # a regular expression must not match the name of a fault
     is_dated = model is not None and holds_values(model) and found.anomaly in MISSED_WRITE
-    yield Sighting(
-        anomaly=str(found.anomaly),
-        text=evidence,
-        seen_at=max(map(end_of, cited), default=inf),
-        since=min(each.call_time for each in cited) if is_dated and cited else -inf,
+    yield structs.replace(
+        anomaly(found.anomaly, evidence),
+        time=max(map(end_of, cited), default=None),
+        since=min(each.call_time for each in cited) if is_dated and cited else None,
     )
     for each in _anomalies(verdict):
         text = str(each.get("explanation", evidence))
-        yield Sighting(anomaly=each["name"], text=text, count=each.get("count", 1))
+        yield structs.replace(anomaly(each["name"], text), count=each.get("count", 1))
 
 
 @dataclass(slots=True)
@@ -94,16 +99,18 @@ class RestOfHistory:
     """It is complete when `sightings` is exhausted."""
     _work: int = 0
 
-    def sightings(self) -> Iterator[Sighting]:
+    def sightings(self) -> Iterator[Finding]:
         """Yield all anomalies that can be found. The caller may stop at one that it does not accept."""
         for guarantee, part in self._parts(self.history.operations):
             yield from self._examine(part, guarantee)
 
-    def sightings_before(self, time: float) -> Iterator[Sighting]:
+    def sightings_before(self, time: float) -> Iterator[Finding]:
         """Yield the anomalies that the history already had at this time."""
         for guarantee, part in self._parts(_before(self.history.operations, time)):
             for each in sightings_in(*self._check(part, guarantee), self.model):
-                yield replace(each, seen_at=min(each.seen_at, time))
+                yield structs.replace(
+                    each, time=int(time if each.time is None else min(each.time, time))
+                )
 
     def _parts(self, operations: Sequence[Operation]) -> Iterator[tuple[str, list[Operation]]]:
         """Only linearizability is local, so other guarantees need the whole history."""
@@ -127,7 +134,7 @@ class RestOfHistory:
             return Undecided("no operation succeeded", lacks_operations=True), history
         return self.check(history, guarantee), history
 
-    def _examine(self, part: list[Operation], guarantee: str) -> Iterator[Sighting]:
+    def _examine(self, part: list[Operation], guarantee: str) -> Iterator[Finding]:
         remaining = part
         while True:
             verdict, checked = self._check(remaining, guarantee)

@@ -9,11 +9,12 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.damage import with_damage
 from gong.checker.follow_up.lost_writes import Recovery
 from gong.checker.formal import check
-from gong.checker.known.declarations import VIOLATION, Declaration, Sighting
-from gong.checker.known.rest_of_history import RestOfHistory
+from gong.checker.known.rest_of_history import RestOfHistory, anomaly
 from gong.checker.model import Model
 from gong.checker.stages.case import Case
 from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Verdict
+from gong.conclusion import Declaration, declaration_for
+from gong.findings import Finding
 from gong.history import History
 
 
@@ -35,23 +36,22 @@ def accepted_violations[Violation: NotLinearizable | Invalid](
     rest = RestOfHistory(clients_of(case), model, [options.consistency], check_part)
     known: dict[str, KnownFailure] = {}
     for each in _sightings(verdict, rest):
-        declared = next((d for d in declarations if d.describes(each, VIOLATION)), None)
-        if declared is None:
-            return [], _with_line(verdict, f"No known failure covers this: {each.anomaly}.")
+        if (declared := declaration_for(each, declarations)) is None:
+            return [], _with_line(verdict, f"No known failure covers this: {each.name}.")
         first_line = each.text.partition("\n")[0]
-        known.setdefault(each.anomaly, KnownFailure(declared.given, str(each.anomaly), first_line))
+        known.setdefault(each.name, KnownFailure(declared.given, each.name, first_line))
     if unchecked := rest.account.describe_unjudged(rest.history):
         name, first = next(iter(known.items()))
         known[name] = replace(first, text=f"{first.text} {unchecked}.")
     return [*known.values()], verdict
 
 
-def _sightings(verdict: NotLinearizable | Invalid, rest: RestOfHistory) -> Iterator[Sighting]:
+def _sightings(verdict: NotLinearizable | Invalid, rest: RestOfHistory) -> Iterator[Finding]:
     """The further checks may name the first violation differently, so its own name comes first."""
     found = verdict.counterexample
-    yield Sighting(anomaly=found.anomaly, text=found.without_faults)
+    yield anomaly(found.anomaly, found.without_faults)
     if found.lost_writes:
-        yield Sighting(anomaly=Anomaly.LOST_WRITE, text=found.without_faults)
+        yield anomaly(Anomaly.LOST_WRITE, found.without_faults)
     yield from rest.sightings()
 
 

@@ -411,7 +411,7 @@ class CheckOptions(NamedTuple):
         """Complete the options, and refuse those that the model cannot follow."""
         specified = self._completed(named, history, source, files)
         model = specified.model
-        Acceptance(self.known_failure).conclusion(model)  # refuse a misspelt name before the check
+        Acceptance(self.known_failure).declared(model)  # refuse a misspelt name before the check
         if (
             self.needs_certificate
             and isinstance(model, GuaranteeModel)

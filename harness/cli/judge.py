@@ -10,6 +10,7 @@ from typing import Any, Final
 import click
 import msgspec
 
+from gong.conclusion import conclude
 from gong.findings import Finding, Kind, Level
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import is_verbose, verbose_option
@@ -90,12 +91,9 @@ def judge_stored(run: Path, given: PartialOptions) -> RunResult:
         result = judge_again(prepared, directory, observed, history)
         result = masked_result(result, prepared.secrets)  # an invariant may quote the environment
     if history.header.get("masked") and _contradicts(result, directory):
-        found = Finding(level=Level.MEANINGLESS, kind=Kind.NOT_CHECKED, text=_MISLED)
+        found = Finding(Level.MEANINGLESS, _MISLED, kind=Kind.NOT_CHECKED)
         undecided = msgspec.structs.replace(
             result,
-            outcome="undecided",
-            verdict="undecided",
-            reason=_MISLED,
             counterexample=None,
             cause=None,
             violated=None,
@@ -103,7 +101,7 @@ def judge_stored(run: Path, given: PartialOptions) -> RunResult:
             summary=[],
             details={},
         )
-        return undecided.with_findings([found])
+        return undecided.concluding(conclude([found]))
     return result
 
 

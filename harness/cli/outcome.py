@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple
 from gong.checker import CheckerError, Model, Undecided, Valid, Verdict
 from gong.checker.doubting.survey import with_valid_history
 from gong.checker.input.guarantee_lists import holds
-from gong.checker.known.conclusion import FLAG, Conclusion
+from gong.checker.known.conclusion import FLAG, Declared
 from gong.checker.stages.case import Case
 from gong.harness.errors import as_input_error
 
@@ -20,10 +20,10 @@ class Acceptance(NamedTuple):
     known_failures: Sequence[str] = ()
     passes_unproved: bool = False
 
-    def conclusion(self, model: Model) -> Conclusion:
+    def declared(self, model: Model) -> Declared:
         """Read the declarations. Raises InputError if one is misspelt."""
         with as_input_error(CheckerError):
-            return Conclusion.declaring(self.known_failures, model, FLAG)
+            return Declared.read(self.known_failures, model, FLAG)
 
     def concluded(
         self, verdicts: Mapping[str, Verdict], case_for: Callable[..., Case]
@@ -37,7 +37,7 @@ class Acceptance(NamedTuple):
             verdict = Valid(case.options.consistency, findings, verdict.statistics)
         if holds(verdict) or (holds(verdict) is False and self.known_failures):
             case = with_valid_history(case)
-        return self.conclusion(case.model).of(case, verdict)
+        return self.declared(case.model).concluded(case, verdict)
 
 
 def outcome_fields(name: str, concluded: Mapping[str, Verdict]) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from typing import Literal, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from gong.checker.known.declarations import MISSED_WRITE
+from gong.conclusion import MISSED_WRITE
 
 type Place = Literal[
     "", "follower", "restarted follower", "deposed leader", "new leader", "settled leader"

@@ -5,19 +5,13 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple
 
+from gong.findings import Column
 from gong.harness.formatting.text import quoting, visible_lines
 
 Label = Literal["also failed", "doubt", "warning", "to accept", "not tested", "note"]
 """In the order in which they are shown."""
 _DOUBTS: Final = ("suspect", "inconclusive")
 """The levels of the findings that leave a run undecided, although its evidence is valid."""
-WITHOUT_VERDICT: Final = frozenset(
-    {
-        *("not checked", "unconfirmed violation", "cut short"),
-        *("hung run", "needs real time", "mistake in the test"),
-    }
-)
-"""The kinds of finding that cannot be accepted, because the pass would then rest on nothing."""
 _LISTED_MAX: Final = 5
 _OF_TRACEBACK: Final = re.compile(r'(?m)^ +(File ".*", line \d+|[\w.]+(?:Error|Exception)\b)')
 
@@ -74,7 +68,7 @@ def _how_to_accept(result: Mapping[str, Any]) -> Iterator[str]:
     if not found or found[0]["level"] not in deciding:
         return
     names = dict.fromkeys(each["kind"] for each in found if each["level"] in deciding)
-    if WITHOUT_VERDICT.isdisjoint(names):
+    if Column.RUN.kinds.issuperset(names):
         yield f"if you expect this, pass --known-failure {shlex.quote(','.join(names))}"
 
 

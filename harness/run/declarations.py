@@ -11,9 +11,11 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from gong.checker.known.declarations import Declaration, closest_name
-from gong.findings import Kind
+from gong.conclusion import Declaration
+from gong.findings import Column, Kind
 from gong.harness.errors import InputError
+lazy from gong.checker.known.names import closest_name
+lazy from gong.harness.run.failure_names import NAMES
 
 _WORDS: Final = re.compile(r"[\w ,-]+")
 _INVARIANT: Final = f"{Kind.BROKEN_INVARIANT} "
@@ -32,8 +34,6 @@ def patterns_in(values: Iterable[str]) -> list[str]:
 
 
 def _names() -> Sequence[str]:
-    from gong.harness.run.failure_names import NAMES  # noqa: PLC0415 - it imports every model
-
     return [*map(str, NAMES)]
 
 
@@ -93,6 +93,11 @@ class Vocabulary:
         invariant = name.removeprefix(_INVARIANT)
         if not (_is_name(name) or self.has_own_anomalies):
             yield _unknown("failure", name, _names())
+        elif name in Kind and name not in Column.RUN.kinds:
+            yield (
+                f"a run cannot accept {name!r}. Such a finding is only a note, or would leave "
+                "nothing for a pass to rest on"
+            )
         elif invariant != name and self.invariants and invariant not in self.invariants:
             yield _unknown("invariant", invariant, self.invariants)
 

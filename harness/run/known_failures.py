@@ -10,19 +10,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from math import inf
-from typing import Final
 
-from msgspec import structs
+from msgspec.structs import replace
 
 from gong.checker import Invalid, NotLinearizable
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.input.suspect_answers import placeholders_as_values
-from gong.checker.known.declarations import Declaration, Sighting
-from gong.checker.known.rest_of_history import Account, RestOfHistory, sightings_in
-from gong.findings import UNLESS_FAILED, Finding, Kind, Level
+from gong.checker.known.rest_of_history import Account, RestOfHistory, anomaly, sightings_in
+from gong.conclusion import Conclusion, Declaration, conclude, declaration_for
+from gong.findings import UNLESS_FAILED, Column, Finding, Kind, Level
 from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.faults.kinds import KINDS
-from gong.harness.report.remarks import WITHOUT_VERDICT
 from gong.harness.run.checks.findings import EndedRun, hints
 from gong.harness.run.checks.hangs import calm_since
 from gong.harness.run.checks.history import budget_of, check_model, guarantees_of, model_used
@@ -30,14 +28,6 @@ from gong.harness.run.declarations import declarations_in
 from gong.harness.run.result import KnownFailure
 from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
-
-_DOUBTS: Final = (Level.SUSPECT, Level.INCONCLUSIVE, Level.OWED)
-_IN_LOGS: Final = (
-    Kind.LOG_PATTERN,
-    Kind.DEAD_THREAD,
-    Kind.SANITIZER,
-    Kind.CRASH,
-)
 
 
 @dataclass(slots=True)
@@ -64,9 +54,9 @@ class KnownFailures:
         model = model_used(run.test.own_workload, run.history)
         shown, *others = sightings_in(verdict, run.history, model)
         if verdict.counterexample.lost_writes:
-            others.append(Sighting(anomaly=Anomaly.LOST_WRITE, text=shown.text))
-        known = self._known(shown, kind)
-        if known is None or not all(self._known(each, kind) for each in others):
+            others.append(anomaly(Anomaly.LOST_WRITE, shown.text))
+        known = self._known(replace(shown, kind=kind))
+        if known is None or not all(self._known(replace(each, kind=kind)) for each in others):
             return False
         if model is None:
             # Each invariant has seen the whole history. A model that is not at hand has stopped.
@@ -88,116 +78,104 @@ class KnownFailures:
         starts = sorted({fault.start for first in firsts for fault in first})
         with placeholders_as_values():
             searches = (*map(rest.sightings_before, starts), rest.sightings())
-            return all(self._known(s, Kind.VIOLATION) for each in searches for s in each)
+            return all(self._known(s) for each in searches for s in each)
 
-    def excused(self, found: Iterable[Finding]) -> Iterator[Finding]:
-        """Yield the findings of the run, with a note in place of each one that is declared."""
-        run = self.run
-        if self.accepted and run.observed.streaming.alarm:
+    def conclusion(self, found: Iterable[Finding]) -> Conclusion:
+        """Conclude from the findings of the run, and add notes on what was accepted and refused."""
+        findings = (*self._left_untested(), *map(self._as_the_adapter_expects, found))
+        conclusion = conclude(findings, self._declarations(), after=self._is_after)
+        self.accepted += (self._entry(*each) for each in conclusion.accepted)
+        for each in conclusion.findings if self.run.options.known_failures else ():
+            if each.level is Level.FAILURE:
+                self._refuse(each)
+        return conclusion.with_notes(self._notes(conclusion))
+
+    def _left_untested(self) -> Iterator[Finding]:
+        """Yield what an accepted violation has kept the run from checking."""
+        if self.accepted and self.run.observed.streaming.alarm:
             text = "--fail-fast stopped the run at a known failure, so the rest was not tested"
             yield Finding(Level.INCONCLUSIVE, text, kind=Kind.CUT_SHORT)
-        if self.accepted and (why := run.checked.invariants_undecided):
+        if self.accepted and (why := self.run.checked.invariants_undecided):
             yield Finding(Level.INCONCLUSIVE, why, kind=Kind.NOT_CHECKED)
-        for each in found:
-            if each.level is Level.FAILURE and run.options.known_failures:
-                yield from self._excused(each)
-            elif each.level in _DOUBTS and each.kind not in WITHOUT_VERDICT:
-                yield self._excused_doubt(each)
-            else:
-                yield each
-        yield from hints(self._doubts.values(), UNLESS_FAILED)
-        if self._refused:
-            listed = "; ".join(dict.fromkeys(self._refused))
-            yield Finding(Level.NOTE, f"No known failure covers this: {listed}.", ["failed"])
 
-    def _sighting(self, finding: Finding) -> Sighting:
-        return Sighting(
-            anomaly=finding.kind,
-            text=finding.text,
-            seen_at=self._seen_at(finding),
-            since=-inf if finding.since is None else finding.since,
-        )
+    def _as_the_adapter_expects(self, finding: Finding) -> Finding:
+        """Turn a doubt into a note if the adapter declares it, and the user does not."""
+        if not self.of_adapter or finding.level.outcome == "failed":
+            return finding
+        accepting = partial(declaration_for, finding, after=self._is_after)
+        if accepting(self._declarations()) or not accepting(declarations_in(self.of_adapter)):
+            return finding
+        text = finding.text.partition("\n")[0]
+        return Finding(Level.NOTE, f"As the adapter expects: {text}", UNLESS_FAILED)
 
-    def _excused_doubt(self, doubt: Finding) -> Finding:
-        sighting = self._sighting(doubt)
-        if known := self._covering(sighting, doubt.kind, self._declarations()):
-            self.accepted.append(known)
-            return structs.replace(doubt, level=Level.NOTE, text=f"Known failure: {doubt.text}")
-        if self._covering(sighting, doubt.kind, declarations_in(self.of_adapter)):
-            text = doubt.text.partition("\n")[0]
-            return Finding(Level.NOTE, f"As the adapter expects: {text}", UNLESS_FAILED)
-        return doubt
-
-    def _excused(self, failure: Finding) -> Iterator[Finding]:
-        if (known := self._known(self._sighting(failure), failure.kind)) is None:
-            yield structs.replace(failure, reason=None)  # that may list failures which are known
-            return
-        self.accepted.append(known)
-        yield structs.replace(
-            failure, level=Level.NOTE, text=f"Known failure: {failure.text}", reason=None
-        )
-        if failure.kind is Kind.STUCK:
+    def _notes(self, conclusion: Conclusion) -> Iterator[Finding]:
+        if any(each.kind is Kind.STUCK for _, each in conclusion.accepted):
             text = (
                 "the known failure has prevented the final reads and the check of the recovery "
                 "from finishing, so lost data may have gone unnoticed"
             )
             yield from hints([text], UNLESS_FAILED)
+        yield from hints(self._doubts.values(), UNLESS_FAILED)
+        if self._refused:
+            listed = "; ".join(dict.fromkeys(self._refused))
+            yield Finding(Level.NOTE, f"No known failure covers this: {listed}.", ["failed"])
 
     def _declarations(self) -> list[Declaration]:
         return declarations_in(self.run.options.known_failures)
 
-    def _covering(
-        self, failure: Sighting, kind: str, declarations: Iterable[Declaration]
-    ) -> KnownFailure | None:
-        for each in declarations:
-            if not each.describes(failure, kind):
-                continue
-            faults = self._explaining(failure, self._faults_of(each))
-            if faults or not each.faults:
-                self._note_doubts(each, failure, faults)
-                return KnownFailure(
-                    declaration=each.given,
-                    anomaly=str(failure.anomaly),
-                    fault=str(faults[-1]) if faults else "",
-                    text=failure.text.partition("\n")[0],
-                )
+    def _is_after(self, declaration: Declaration, failure: Finding) -> bool:
+        return bool(self._explaining(failure, self._faults_of(declaration)))
+
+    def _known(self, found: Finding) -> KnownFailure | None:
+        """Return the entry for an anomaly if it is declared, or else remember that it is not."""
+        if declared := declaration_for(found, self._declarations(), after=self._is_after):
+            return self._entry(declared, found)
+        self._refuse(found)
         return None
 
-    def _known(self, failure: Sighting, kind: str) -> KnownFailure | None:
-        """Return the entry for a failure if it is declared, or else remember that it is not."""
-        if known := self._covering(failure, kind, self._declarations()):
-            return known
+    def _entry(self, declared: Declaration, failure: Finding) -> KnownFailure:
+        faults = self._explaining(failure, self._faults_of(declared)) if declared.faults else []
+        self._note_doubts(declared, failure, faults)
+        return KnownFailure(
+            declaration=declared.given,
+            anomaly=failure.name,
+            fault=str(faults[-1]) if faults else "",
+            text=failure.text.partition("\n")[0],
+        )
+
+    def _refuse(self, failure: Finding) -> None:
         faults = self.run.timeline.faults
         when = "before any fault"
         if names := [each.exact_name for each in self._explaining(failure, faults)]:
             when = f"after {','.join(dict.fromkeys(names))}"
-        elif any(each.start < failure.seen_at for each in faults):
+        elif faults and min(each.start for each in faults) < self._seen_at(failure):
             when = "while no fault was active"
-        self._refused.append(f"{failure.anomaly} {when}")
-        return None
+        self._refused.append(f"{failure.name} {when}")
 
-    def _explaining(self, failure: Sighting, faults: Iterable[Fault]) -> list[Fault]:
+    def _explaining(self, failure: Finding, faults: Iterable[Fault]) -> list[Fault]:
         """Return those of the faults that may have caused a failure.
 
         As in an explanation, they are the ones that were active during its evidence. In a cluster,
         a deposed leader or a lagging replica may go on serving for a while after the fault.
         """
-        earlier = [each for each in faults if each.start < failure.seen_at]
-        active = [each for each in earlier if each.end >= failure.since]
+        seen_at, since = self._seen_at(failure), -inf if failure.since is None else failure.since
+        earlier = [each for each in faults if each.start < seen_at]
+        active = [each for each in earlier if each.end >= since]
         if active or self.run.options.nodes == 1:
             return active
-        return [each for each in earlier if failure.since < calm_since([each], failure.since)]
+        return [each for each in earlier if since < calm_since([each], since)]
 
-    def _note_doubts(self, known: Declaration, failure: Sighting, faults: list[Fault]) -> None:
+    def _note_doubts(self, known: Declaration, failure: Finding, faults: list[Fault]) -> None:
         accepted = f"{known.given!r} has accepted"
-        if faults and (gap := failure.since - max(each.end for each in faults)) > 0:
+        ended = max((each.end for each in faults), default=inf)
+        if failure.since is not None and (gap := failure.since - ended) > 0:
             self._doubts[known.given, "late"] = (
                 f"{accepted} a failure that began {gap / NS_PER_S:.1f} s after the fault had "
                 "ended. The recovery can cause that, but so can another bug"
             )
         if known.pattern and failure.count > 1:
-            self._doubts[known.given, failure.anomaly] = (
-                f"{accepted} {failure.count:,} cases of {failure.anomaly}, but gong has compared "
+            self._doubts[known.given, failure.name] = (
+                f"{accepted} {failure.count:,} cases of {failure.name}, but gong has compared "
                 "only the first with its regular expression"
             )
 
@@ -220,9 +198,10 @@ class KnownFailures:
     def _seen_at(self, finding: Finding) -> float:
         """Return the time by which a failure had occurred. It is infinite if only the end shows it."""
         run = self.run
-        if finding.kind in _IN_LOGS and finding.quotes:
-            quotes = {**run.observed.ends.last_words.quoted_in(finding.text), **finding.quotes}
-            judged = {"findings": [{"kind": finding.kind, "quotes": quotes}]}
+        if finding.kind in Column.IN_LOGS.kinds and finding.quotes:
+            judged = {"findings": [{"kind": finding.kind, "quotes": finding.quotes}]}
             return locate_failure(run.directory.path, run.history, judged).time or inf
+        if finding.time is not None:
+            return finding.time
         exits = {each.text: each.noticed for each in run.observed.ends.last_words.exits}
-        return finding.time or exits.get(finding.text) or inf
+        return exits.get(finding.text) or inf

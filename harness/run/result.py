@@ -7,6 +7,7 @@ import msgspec
 from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
+from gong.conclusion import Conclusion, conclude
 from gong.findings import Finding, Outcome
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.diagnosis.recurrence import Recurrence
@@ -389,6 +390,19 @@ class RunResult(Struct, frozen=True, kw_only=True):
             name: stored[name] for name in stored if name not in cls.__struct_encode_fields__
         }
         return msgspec.convert(stored | {"details": details}, cls)
+
+    @classmethod
+    def of_finding(cls, finding: Finding) -> Self:
+        """Return the result of a run of which only this is known."""
+        return cls(outcome=finding.level.outcome).concluding(conclude([finding]))
+
+    def concluding(self, conclusion: Conclusion) -> Self:
+        """Replace the outcome, the reason and the findings."""
+        verdict = "undecided" if conclusion.is_verdict_void else self.verdict
+        result = replace(
+            self, outcome=conclusion.outcome, verdict=verdict, reason=conclusion.reason
+        )
+        return result.with_findings(conclusion.shown())
 
     def with_findings(self, findings: Iterable[Finding]) -> Self:
         """Replace the findings. This is the only way to change `failures`, `warnings` and `notes`."""

@@ -21,6 +21,7 @@ from gong.checker.follow_up.other_keys import with_violated_keys
 from gong.checker.guarantees.tally import Tally
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.built_in import is_built_in
+from gong.conclusion import Conclusion
 from gong.findings import Finding, Kind, Level
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
@@ -50,7 +51,7 @@ from gong.harness.run.checks.stalls import with_stalls
 from gong.harness.run.known_failures import KnownFailures
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import CODES, FailFast, Latency, Layout, RunResult, Violation
+from gong.harness.run.result import FailFast, Latency, Layout, RunResult, Violation
 from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored import observations
 from gong.harness.run.stored.changes import as_shrunk, is_shrunk
@@ -145,11 +146,12 @@ def _judge(
         found += check_images(run.system.images, is_replay=setting.original is not None)
     found += check_judged(history, verdict, known.account)
     evidence = [*evidence_of(ended, found), *run.system.evidence(ended)]
-    found = [*known.excused([*found, *skipped_checks(evidence, ended.level_of_gap)])]
+    found += skipped_checks(evidence, ended.level_of_gap)
+    conclusion = known.conclusion(_quoting(each, observed) for each in found)
     errors = error_groups(history.operations)
     has_tracebacks = any(each.pattern in observed.ends.tracebacks for each in errors)
     result = replace(
-        _with_figures(_conclusion(verdict, found, observed), ended),
+        _with_figures(_result_of(conclusion, verdict), ended),
         consistency=ended.checked.guarantee,
         checks=states_of(evidence),
         run=str(directory.path),
@@ -295,43 +297,30 @@ def _with_leads(result: RunResult, run: EndedRun) -> RunResult:
     return result
 
 
-def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:
+def _result_of(conclusion: Conclusion, verdict: Verdict) -> RunResult:
     """Return the part of the result that the findings determine."""
-    found = sorted(found, key=lambda finding: (finding.level.rank, not finding.comes_first))
-    worst = found[0] if found else Finding(Level.NOTE, "")
-    outcome = worst.level.outcome
-    reason = None if outcome == "passed" else worst.reason or worst.text or None
-    details = {"anomalies": []} if worst.level is Level.MEANINGLESS else findings_json(verdict)
+    outcome, level = conclusion.outcome, conclusion.deciding and conclusion.deciding.level
+    details = {"anomalies": []} if level is Level.MEANINGLESS else findings_json(verdict)
     summary = details.pop("summary", [])
     routine = [
         index
         for index, line in enumerate(summary)
         if isinstance(line, Routine) and line.is_shown_if_passed is not (outcome == "passed")
     ]
-    # A sign of a second defect, such as an outage, must not wait behind the failure.
-    shown = (f for f in found if outcome in (f.outcomes or CODES) or f.level is Level.SUSPECT)
     result = RunResult(
         outcome=outcome,
-        verdict="undecided" if _proves_nothing(worst) else verdict.kind.value,
-        reason=reason,
+        verdict=verdict.kind.value,
         summary=[*map(str, summary)],
         layout=Layout(routine=routine),
         violated=details.pop("violated", None),
         details=details,
-    ).with_findings(_quoting(each, observed).stored() for each in shown)
-    return _with_violation(result, verdict) if worst.level is Level.VIOLATION else result
+    ).concluding(conclusion)
+    return _with_violation(result, verdict) if level is Level.VIOLATION else result
 
 
 def _quoting(finding: Finding, observed: Observed) -> Finding:
     quotes = observed.ends.last_words.quoted_in(finding.text)
     return replace(finding, quotes={**quotes, **finding.quotes})
-
-
-def _proves_nothing(deciding: Finding) -> bool:
-    """Return whether the history was cut short or too quiet. Other doubts leave its verdict alone."""
-    is_quiet = deciding.kind in {Kind.TOO_QUIET, Kind.NO_SUCCESS}
-    is_invalid = deciding.level in {Level.MEANINGLESS, Level.INCOMPLETE}
-    return is_invalid or (is_quiet and deciding.level is Level.INCONCLUSIVE)
 
 
 def _with_violation(result: RunResult, verdict: Verdict) -> RunResult:

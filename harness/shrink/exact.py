@@ -13,7 +13,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
-from gong.findings import Kind
+from gong.findings import Finding, Kind, Level
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.attribution import set_up_of
 from gong.harness.diagnosis.failure import locate_failure
@@ -122,7 +122,8 @@ class ExactShrinking:
             self._is_late = budget.cancelled_caught
 
     async def _perform(self, changes: Changes | None) -> tuple[Attempt, Parts | None]:
-        replayed = Replay(RunResult(outcome="undecided", reason="it took too long"), None)
+        too_long = Finding(Level.INCOMPLETE, "it took too long", kind=Kind.CUT_SHORT)
+        replayed = Replay(RunResult.of_finding(too_long), None)
         with trio.move_on_after(self._limit_s) as limit:
             replayed = await replay(self.run, changes, self.directory)
         self._has_stopped_any |= limit.cancelled_caught

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from gong.checker import Budget, Model, UnsupportedError, find_model, model_of
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
-from gong.checker.known.conclusion import Conclusion
+from gong.checker.known.conclusion import Declared
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.harness.testing.errors import Misuse
 from gong.history import Call, Info, Operation, Recorder, Recording, pair
@@ -100,7 +100,7 @@ class SharedRecording(Recording[Any]):
         elif consistency is not None:
             raise Misuse("recording: pass the model together with the consistency")
         try:
-            declared = Conclusion.declaring(known_failure, self.model).declarations
+            declared = Declared.read(known_failure, self.model).declarations
         except UnsupportedError as why:
             raise Misuse(f"recording: {why}") from None
         self.known_failures += (d.given for d in declared if d.given not in self.known_failures)

@@ -133,8 +133,7 @@ class _Worker:
         reason = f"exit status {status}: {last}"
         # The kernel may have killed it in a check that needed too much memory.
         kind = Kind.NOT_CHECKED if status < 0 else Kind.CUT_SHORT
-        found = Finding(level=Level.INCONCLUSIVE, kind=kind.value, text=reason)
-        return RunResult(outcome="undecided", reason=reason, findings=[found])
+        return RunResult.of_finding(Finding(Level.INCONCLUSIVE, reason, kind=kind))
 
 
 def _with_cpu_time(result: RunResult, total_s: float) -> RunResult:

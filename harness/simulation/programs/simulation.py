@@ -20,7 +20,7 @@ from weakref import WeakKeyDictionary
 import trio
 from trio.testing import MockClock
 
-from gong.checker.known.conclusion import Conclusion
+from gong.checker.known.conclusion import Declared
 from gong.checker.support.garbage import without_gc
 from gong.findings import Finding, Kind
 from gong.harness.simulation.programs.agenda import Agenda
@@ -326,7 +326,7 @@ def simulate[T](
             `stuck_s` seconds of CPU time (10 by default; detected only in the main thread).
         SchedulingError: this version of Trio cannot be made deterministic.
     """
-    conclusion, escapes = Conclusion.declaring(known_failure, None), Escapes()
+    declared, escapes = Declared.read(known_failure, None), Escapes()
     clock = MockClock(rate=0, autojump_threshold=0)
     world = Simulation(seed, rates, trace or Trace(), clock)
     world.watchdog = Watchdog(
@@ -358,7 +358,7 @@ def simulate[T](
             raise
     way = world.trace.digest()
     divergence = _divergence(world.memory, is_unequal=_goes_another_way(main, (seed, rates), way))
-    _reject_doubts(world.memory, escapes, conclusion)
+    _reject_doubts(world.memory, escapes, declared)
     return Simulated(
         result=result,
         trace_hash=way,
@@ -402,12 +402,12 @@ def _divergence(memory: Memory, *, is_unequal: bool) -> str:
     )
 
 
-def _reject_doubts(memory: Memory, escapes: Escapes, conclusion: Conclusion) -> None:
+def _reject_doubts(memory: Memory, escapes: Escapes, declared: Declared) -> None:
     """A run proves little if a crash loses nothing, or if a program checks data that it never gets."""
     texts = filter(None, (memory.survived, memory.never_seen, *escapes.doubts))
     doubts = [Finding.doubt(Kind.SHARED_STATE, text) for text in texts]
-    if remaining := [each for each in doubts if not conclusion.accepted(each.kind, each.text)]:
-        raise SharedStateWarning(f"undecided: {conclusion.reason(remaining)}")
+    if remaining := declared.sorted_out(doubts)[0]:
+        raise SharedStateWarning(f"undecided: {declared.reason(remaining)}")
 
 
 def _is_of_the_dead(error: BaseException) -> bool:
