@@ -1,13 +1,21 @@
 """Doubt a history that shows too little, because operations never succeeded or had no results."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Final
 
 from gong.checker.answers import Answer, is_number
+from gong.checker.budget import Meter
+from gong.checker.doubting.dependence import OPERATIONS_MIN, has_evidence
+from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import InputRow, first_rows
 from gong.checker.input.coverage import describe_failures, unsuccessful_kinds
+from gong.checker.limits import LimitReached, limited
 from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
+from gong.checker.models.built_in import is_built_in, traits_of
+from gong.checker.stages.case import Case
+from gong.checker.stages.doubts import guarding
+from gong.checker.values import Value, token
+from gong.checker.verdict import Linearizable, Valid
 from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 
@@ -32,11 +40,37 @@ def _are_refusals(f: str, attempts: Sequence[Operation]) -> bool:
     return f in _CONDITIONAL and any(each.outcome is Outcome.FAILED for each in attempts)
 
 
-def without_result(history: History, model: Model) -> Finding | None:
-    """Doubt a pass of a built-in model that a system would get although it discards all updates."""
-    if traits_of(model).is_transactional:
-        return _without_flow(history, model)
-    if not model.answers or traits_of(model).is_lock or history.nil_reads:
+def without_result(case: Case, history: History, verdict: Linearizable | Valid) -> Finding | None:
+    """Doubt a pass that a system would get although it discards all updates."""
+    model, is_short = case.model, len(history.operations) < OPERATIONS_MIN
+    if isinstance(model, GuaranteeModel):
+        if traits_of(model).is_transactional:
+            return _without_flow(history, model)
+        # Only a user's `decide` knows what its results are.
+        is_asked = is_built_in(model) and isinstance(verdict, Valid) and not is_short
+        return _without_change(history, model, verdict) if is_asked else None
+    if traits_of(model).is_lock:
+        return None
+    if is_short:
+        return _without_reads(history, model)
+    try:
+        with limited(Meter(case.meter.budget)), guarding(case):
+            if has_evidence(history, model, verdict):
+                return None
+    except LimitReached as why:
+        return Finding.doubt(
+            Kind.NOT_CHECKED, f"{why} before gong found a result that depends on an update"
+        )
+    return _without_reads(history, model) or Finding.doubt(
+        Kind.NO_RESULT,
+        "no result depends on an update, so a system that discards all updates would pass too. "
+        "Check that the history has updates, and that later reads use the same keys",
+    )
+
+
+def _without_reads(history: History, model: Model) -> Finding | None:
+    """Doubt a pass of a built-in model if only updates without a result have succeeded."""
+    if not is_built_in(model) or not model.answers or history.nil_reads:
         return None
     succeeded = _succeeded(history)
     kinds = {model.answers.get(f) for f in succeeded}
@@ -72,6 +106,47 @@ def _says_more(row: InputRow, kind: Answer) -> bool:
     if kind is Answer.SUM:
         return is_number(row.output) and row.output != row.value
     return kind is not Answer.DONE and isinstance(row.output, bool)
+
+
+def _without_change(history: History, model: Model, verdict: Valid) -> Finding | None:
+    """The other guarantees require a write to be seen, or have no updates."""
+    if model.name == "bank" and _has_constant_balances(history):
+        text = "all reads returned the same balances, although transfers succeeded between them"
+    elif model.name == "mvcc-kv" and not _has_seen_rows(history, verdict):
+        text = "no read or watch returned a row"
+    else:
+        return None
+    text += ", so a system that discards all updates would pass too"
+    return Finding.doubt(Kind.NO_RESULT, text)
+
+
+def _has_constant_balances(history: History) -> bool:
+    balances: dict[Hashable, Value] = {}
+    changed: set[Hashable] = set()
+    should_differ = False
+    for row in first_rows(history, len(history.operations)):
+        key = token(row.key)
+        if row.outcome is not Outcome.OK:
+            continue
+        if row.f == "transfer":
+            changed |= {key} if key in balances else set()
+        elif row.output:
+            if balances.setdefault(key, row.output) != row.output:
+                return False
+            should_differ |= key in changed
+    return should_differ
+
+
+def _has_seen_rows(history: History, verdict: Valid) -> bool:
+    """A delete may return the rows that it found, and a transaction's condition may need one."""
+    figures = verdict.findings.as_json()["figures"]
+    if any(figures.get(f"{name}_count") for name in ("rows", "events", "initial_events")):
+        return True
+    for row in first_rows(history, len(history.operations)):
+        match row.f, row.output if row.outcome is Outcome.OK else None:
+            case ("txn", [*_]) | ("delete" | "delete-range", [_, [_, *_]]):
+                return True
+    return False
 
 
 def _without_flow(history: History, model: Model) -> Finding | None:

@@ -7,17 +7,22 @@ history is settled by one of them.
 
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
-from itertools import repeat
+from itertools import islice, repeat
 from typing import Final
+
+from msgspec.structs import replace
 
 from gong.checker.answers import Answer
 from gong.checker.errors import ModelError
 from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, Action, Model, State
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.built_in import is_built_in, traits_of
+from gong.checker.values import Value
+from gong.checker.verdict import Linearizable, Valid
 from gong.history import History, Operation, Outcome
 from gong.history.columns import NULL, OUTCOMES, Columns
 lazy from gong.checker.linearizability.variants.counter_sums import has_returned_sums
+lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.counter import SumAfter, SumBefore
 lazy from gong.checker.models.set import SilentSet
 
@@ -27,9 +32,24 @@ OPERATIONS_MIN: Final = 40
 _REPLAYED_MAX: Final = 1000
 """The calls of one kind that are replayed on one object. A state may grow with each."""
 
+_FIELDS_MAX: Final = 8
+"""The number of fields of a result that are changed, each by itself. A model may ignore some."""
 
-def depends_on_update(history: History, model: Model) -> bool:
-    """Whether the model rejects some result in its initial state."""
+
+def has_evidence(history: History, model: Model, verdict: Linearizable | Valid) -> bool:
+    """Whether a result depends on an update, or a user's model could have refused a call, as a lock does."""
+    if is_built_in(model):
+        return _depends_on_update(history, model)
+    assert isinstance(verdict, Linearizable)
+    if class_model(model) is None:  # the variant of a class has the same results
+        model = model.reading(history.operations)
+    return _rejects_initially(history, model) or _can_refuse(
+        history.operations, verdict.witness.order, model
+    )
+
+
+def _depends_on_update(history: History, model: Model) -> bool:
+    """Ask the variant of a built-in model that reads the results most leniently."""
     traits = traits_of(model)
     if traits.is_set:  # a remove without a result need not have found its element
         model = SilentSet(model.initial)
@@ -40,21 +60,59 @@ def depends_on_update(history: History, model: Model) -> bool:
     return False
 
 
-def can_refuse(operations: Sequence[Operation], order: Sequence[int], model: Model) -> bool:
-    """Whether the model would refuse a call without the calls of other kinds.
+def _can_refuse(operations: Sequence[Operation], order: Sequence[int], model: Model) -> bool:
+    """Whether the calls of one kind constrain each other, although each is legal in the initial state.
 
-    Each acquire of a lock is legal in the initial state, but the second one needs a release.
+    The second acquire of a lock needs a release. And a model may accept any first result, but require a
+    retry to repeat it. That is evidence only if there are no other updates, which might be discarded.
     """
     by_index = {o.index: o for o in watched(operations)}
     states: dict[tuple[Hashable, str], State] = {}
     replayed = Counter[tuple[Hashable, str]]()
+    updating, repeating = set[str](), set[str]()
     for operation in map(by_index.__getitem__, watched(order)):
         replayed[kind := (model.partition(operation), operation.f)] += 1
-        if replayed[kind] <= _REPLAYED_MAX:
-            states[kind] = _after(model, states.get(kind, model.initial), model.action(operation))
-            if states[kind] is ILLEGAL:
-                return True
-    return False
+        if replayed[kind] > _REPLAYED_MAX:
+            continue
+        state, action = states.get(kind, model.initial), model.action(operation)
+        states[kind] = after = _after(model, state, action)
+        if after is ILLEGAL:
+            return True
+        if after != state:
+            updating.add(operation.f)
+        elif state != model.initial and _has_fewer_results(model, state, action):
+            repeating.add(operation.f)
+    return bool(repeating) and updating <= repeating
+
+
+def _has_fewer_results(model: Model, state: State, action: Action) -> bool:
+    """Whether another result is legal in the initial state, but not in this one."""
+    others = (replace(action, output=output) for output in other_results(action.output))
+    return action.output is not UNKNOWN and any(
+        _after(model, model.initial, other) is not ILLEGAL
+        and _after(model, state, other) is ILLEGAL
+        for other in others
+    )
+
+
+def other_results(output: Value) -> Iterator[Value]:
+    """Yield results of the same form that differ from this one."""
+    if output is None:
+        yield from (0, "?")
+        return
+    if isinstance(output, bool):
+        yield not output
+    elif isinstance(output, int | float):
+        yield from (output + 1, -1 - abs(output) * 2)
+    elif isinstance(output, str):
+        yield f"{output}?"
+    elif isinstance(output, list | tuple):
+        yield [*output[:-1]] if output else [0]
+        yield from ([other, *output[1:]] for first in output[:1] for other in other_results(first))
+    elif isinstance(output, dict):
+        for name, item in islice(output.items(), _FIELDS_MAX):
+            yield from ({**output, name: other} for other in other_results(item))
+    yield None
 
 
 def _rejects_initially(history: History, model: Model) -> bool:

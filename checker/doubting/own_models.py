@@ -3,13 +3,13 @@
 from collections import Counter
 from collections.abc import Hashable, Iterator, Sequence
 from contextlib import suppress
-from itertools import islice
 from typing import Final
 
 from msgspec import structs
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.doubting.coverage import no_result
+from gong.checker.doubting.dependence import other_results
 from gong.checker.errors import ModelError
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
@@ -17,16 +17,13 @@ from gong.checker.models.classes.model import class_model
 from gong.checker.stages.case import Case
 from gong.checker.stages.doubts import guarding
 from gong.checker.support.user_code import place_of_definition
-from gong.checker.values import Value, token
+from gong.checker.values import token
 from gong.checker.verdict import Linearizable
 from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
 
 _TRIED_MAX: Final = 50
 """The number of operations of each kind that are tried with other results and in other states."""
-
-_FIELDS_MAX: Final = 8
-"""The number of fields of a result that are changed, each by itself. A model may ignore some."""
 
 _WORK: Final = 1_000_000
 _WORK_PER_OPERATION: Final = 100
@@ -104,7 +101,9 @@ def _accepts_all(
             continue
         trials = [(model.initial, action), (after, action)]
         if varies_results:
-            trials += [(state, structs.replace(action, output=o)) for o in _others(action.output)]
+            trials += [
+                (state, structs.replace(action, output=o)) for o in other_results(action.output)
+            ]
         for trial in trials:
             with suppress(ModelError):  # the model need not expect these
                 if model.after(*trial) is ILLEGAL:
@@ -116,23 +115,3 @@ def _has_result(action: Action) -> bool:
     """Whether the action says something. Many recorders repeat the argument of a write as its result."""
     output = action.output
     return output is not None and output is not UNKNOWN and token(output) != token(action.value)
-
-
-def _others(output: Value) -> Iterator[Value]:
-    """Yield results of the same form that differ from this one."""
-    if output is None:
-        yield from (0, "?")
-        return
-    if isinstance(output, bool):
-        yield not output
-    elif isinstance(output, int | float):
-        yield from (output + 1, -1 - abs(output) * 2)
-    elif isinstance(output, str):
-        yield f"{output}?"
-    elif isinstance(output, list | tuple):
-        yield [*output[:-1]] if output else [0]
-        yield from ([other, *output[1:]] for first in output[:1] for other in _others(first))
-    elif isinstance(output, dict):
-        for name, item in islice(output.items(), _FIELDS_MAX):
-            yield from ({**output, name: other} for other in _others(item))
-    yield None

@@ -90,14 +90,11 @@ def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]
     yield from readings.of_readings(case, history, verdict)
     yield from recording.of_keys(history, model)
     yield from recording.of_times(history)
-    if is_built_in(model):
-        empty = coverage.without_result(history, model)
-    elif isinstance(verdict, Linearizable):
+    empty = None
+    if not is_built_in(model) and isinstance(verdict, Linearizable):
         from gong.checker.doubting import own_models
 
         yield from own_models.unchecked_results(history, model)
         empty = own_models.rejects_nothing(verdict, history, case)
-    else:
-        empty = None  # only the user's `decide` knows what its results are
-    if empty is not None and not unsuccessful:  # those are its cause, and one name accepts both
-        yield empty
+    if not unsuccessful:  # otherwise those are the cause, and one name accepts both
+        yield from filter(None, [empty or coverage.without_result(case, history, verdict)])

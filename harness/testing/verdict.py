@@ -12,6 +12,7 @@ from typing import Any, Final, Self
 import msgspec
 
 from gong.checker import Invalid, NotLinearizable, Undecided, Verdict
+from gong.findings import Kind
 from gong.harness.cluster.fatal_signals import read_fatal_signals
 from gong.harness.cluster.interface import System
 from gong.harness.faults.injected import Injected
@@ -136,7 +137,7 @@ class ManualRun:
         # An invariant may rely on the final reads, which a failed test may not have reached.
         test = replace(self.prepared.test, workload=None if has_failed else self.workload)
         if verdict is None and not (test.own_workload and test.own_workload.model is None):
-            verdict = Undecided("gong did not check the history")
+            verdict = Undecided("gong did not check the history", doubt=Kind.NOT_CHECKED)
         run, directory = replace(self.prepared, test=test, options=options), self.context.directory
         self._signals = self._count_signals()
         result = judge(run, directory, observed, history=history, by_model=verdict)

@@ -167,3 +167,23 @@ def test_a_foreign_release_is_doubted_without_checking_the_rest_again(monkeypatc
     monkeypatch.setattr(readings, "recheck", counted)
     assert [each.kind for each in gong.check(history, "mutex").doubts] == ["foreign release"]
     assert lengths == [2]
+
+
+TIED = [each | {"call": 20, "return": 20} for each in (done("write", 2), READ)]
+OPEN_VERDICTS = {
+    "unreliable times": ("register", [WRITE, *TIED], {"consistency": "sequential"}),
+    "unchecked result": ("counter", [done("add", 1, 5), done("add", 1, 5)], {}),
+    "unchecked result: without an ID": ("unique-ids", [done("generate")], {}),
+    "no result": ("register", [WRITE | {"status": "info"}], {}),
+    "not checked": ("kv", [WRITE, READ], {"budget": gong.Budget(time_limit_s=1e-9)}),
+}
+
+
+@pytest.mark.parametrize("name", OPEN_VERDICTS)
+def test_an_undecided_verdict_is_accepted_only_by_its_own_name(name):
+    model, records, options = OPEN_VERDICTS[name]
+    history = gong.load(io.BytesIO(text_of(*records).encode()))
+    others = [each for each in OPEN_VERDICTS if each.partition(":")[0] != name.partition(":")[0]]
+    verdict = gong.check(history, model, known_failure=others, **options)
+    assert (verdict.outcome, verdict.doubt) == ("undecided", name.partition(":")[0])
+    assert gong.check(history, model, known_failure=name, **options).outcome == "passed"
