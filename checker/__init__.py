@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from gong.checker.errors import (
         CheckerError as CheckerError,
         ModelError as ModelError,
-        ModelWarning as ModelWarning,
         OperationError as OperationError,
         UndecidedError as UndecidedError,
         UnsupportedError as UnsupportedError,
@@ -83,8 +82,7 @@ else:
             "models.catalogue": "MODELS",
             "check": "check",
             "formal": "CONSISTENCIES ENGINES INITIAL",
-            "errors": "CheckerError ModelError ModelWarning OperationError UndecidedError "
-            "UnsupportedError",
+            "errors": "CheckerError ModelError OperationError UndecidedError UnsupportedError",
             "explain.explanation": "Anomaly Explanation TimelineStep",
             "linearizability.shrink.cut_down": "cut_down",
             "guarantee": "GuaranteeModel",

@@ -25,10 +25,6 @@ class VariantError(ModelError):
     """The variant that `Model.reading` chose cannot check the history. The model itself can."""
 
 
-class ModelWarning(UserWarning):
-    """gong issues no such warning: a model that rejects nothing leaves the verdict undecided."""
-
-
 class UnsupportedError(CheckerError):
     """The engine, consistency model or other option is not available in this build."""
 

@@ -1,7 +1,8 @@
-"""Measure the memory of this process on any operating system, and limit it while a file loads."""
+"""Measure the memory of this process, and limit it while a file loads."""
 
 import mmap
 import os
+import resource
 import signal
 import sys
 from collections.abc import Iterator
@@ -30,8 +31,8 @@ class MemoryLimitReached(BaseException):
 def memory_limited(limit_mb: float | None) -> Iterator[None]:
     """Raise `MemoryLimitReached` in this block once the resident memory reaches the limit.
 
-    A timer interrupts the block, so that the limit covers every loop of every reader. Windows and
-    threads other than the main one have no such timer, and only `reserve` enforces the limit there.
+    A timer interrupts the block, so that the limit covers every loop of every reader. Threads
+    other than the main one have no such timer, and only `reserve` enforces the limit there.
     """
 
     def poll(*_: object) -> None:
@@ -41,7 +42,7 @@ def memory_limited(limit_mb: float | None) -> Iterator[None]:
 
     try:
         handler, has_timer = signal.signal(signal.SIGVTALRM, poll), True
-    except AttributeError, ValueError:  # on Windows, and outside the main thread
+    except ValueError:  # outside the main thread
         handler, has_timer = None, False
     outer = _limit_mb.set(limit_mb)
     try:
@@ -71,10 +72,9 @@ def limit_reason(limit_mb: float) -> str:
 def usable_mb() -> float:
     """Return the physical memory, or the limit of this process or its container if that is lower."""
     limits = [physical_mb(), *cgroup_limits_mb(Path("/"))]
-    if sys.platform != "win32" and _has_resource:
-        address_space, _ = resource.getrlimit(resource.RLIMIT_AS)
-        if address_space != resource.RLIM_INFINITY:
-            limits.append(address_space / MEGABYTE)
+    address_space, _ = resource.getrlimit(resource.RLIMIT_AS)
+    if address_space != resource.RLIM_INFINITY:
+        limits.append(address_space / MEGABYTE)
     return min(limits)
 
 
@@ -99,63 +99,34 @@ def cgroup_limits_mb(root: Path) -> Iterator[float]:
                 yield int(file.read_bytes()) / MEGABYTE
 
 
-if sys.platform == "win32":
-    import psutil
+def physical_mb() -> float:
+    """Return the physical memory of this machine."""
+    return os.sysconf("SC_PHYS_PAGES") * mmap.PAGESIZE / MEGABYTE
 
-    def physical_mb() -> float:
-        """Return the physical memory of this machine."""
-        return float(psutil.virtual_memory().total / MEGABYTE)
 
-    def resident_mb() -> float:
-        """Return the current resident memory of this process."""
-        return float(psutil.Process().memory_info().rss / MEGABYTE)
-
-    def peak_resident_mb() -> float:
-        """Return the peak resident memory of this process so far, in megabytes."""
-        return float(psutil.Process().memory_info().peak_wset / MEGABYTE)
-
-    resident_bound_mb = peak_resident_mb
-
-else:
+def resident_mb() -> float:
+    """Return the current resident memory of this process, or its peak if /proc is missing."""
     try:
-        import resource
-    except ImportError:
-        _has_resource = False
-    else:
-        _has_resource = True
-
-    def physical_mb() -> float:
-        """Return the physical memory of this machine."""
-        if not hasattr(os, "sysconf"):
-            return _listed_mb("/proc/meminfo", "MemTotal:")
-        return os.sysconf("SC_PHYS_PAGES") * mmap.PAGESIZE / MEGABYTE
-
-    def resident_mb() -> float:
-        """Return the current resident memory of this process, or its peak if /proc is missing."""
+        file = os.open(_STATM, os.O_RDONLY)  # a file object would take four times as long
         try:
-            file = os.open(_STATM, os.O_RDONLY)  # a file object would take four times as long
-            try:
-                pages = int(os.read(file, 256).split()[1])
-            finally:
-                os.close(file)
-        except OSError, IndexError, ValueError:
-            return peak_resident_mb()
-        return pages * mmap.PAGESIZE / MEGABYTE
+            pages = int(os.read(file, 256).split()[1])
+        finally:
+            os.close(file)
+    except OSError, IndexError, ValueError:
+        return peak_resident_mb()
+    return pages * mmap.PAGESIZE / MEGABYTE
 
-    def peak_resident_mb() -> float:
-        """Return the peak resident memory of this process so far, in megabytes."""
-        try:
-            return _listed_mb(_STATUS, "VmHWM:")
-        except OSError, IndexError:
-            return resident_bound_mb()
 
-    def resident_bound_mb() -> float:
-        """Return a cheap upper bound of the peak. On Linux, it starts at the peak of the parent."""
-        if not _has_resource:
-            return _listed_mb(_STATUS, "VmHWM:")
-        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        # Kilobytes on Linux, bytes on macOS: getrusage(2) of either.
-        return peak / MEGABYTE if sys.platform == "darwin" else peak / 1024
+def peak_resident_mb() -> float:
+    """Return the peak resident memory of this process so far, in megabytes."""
+    try:
+        return int(Path(_STATUS).read_text("latin-1").partition("VmHWM:")[2].split()[0]) / 1024
+    except OSError, IndexError:
+        return resident_bound_mb()
 
-    def _listed_mb(file: str, label: str) -> float:
-        return int(Path(file).read_text("latin-1").partition(label)[2].split()[0]) / 1024
+
+def resident_bound_mb() -> float:
+    """Return a cheap upper bound of the peak. On Linux, it starts at the peak of the parent."""
+    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    # Kilobytes on Linux, bytes on macOS: getrusage(2) of either.
+    return peak / MEGABYTE if sys.platform == "darwin" else peak / 1024

@@ -6,7 +6,6 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from gong.enums import PublicEnum
 from gong.history.event import Stamp
 from gong.history.python_calls import PythonCall
 
@@ -107,7 +106,7 @@ def reports_empty(f: str, error: object) -> bool:
     return bool(_EMPTY.fullmatch("".join(filter(str.isalnum, error)).lower()))
 
 
-class Outcome(Enum, metaclass=PublicEnum):
+class Outcome(Enum):
     """What the client may conclude about an operation."""
 
     OK = "ok"

@@ -4,10 +4,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from gong.checker.support.indices import index_of
-from gong.enums import PublicEnum
 
 
-class Anomaly(StrEnum, metaclass=PublicEnum):
+class Anomaly(StrEnum):
     """The name of a kind of violation. Each is equal to its name in `gong check --json`.
 
     `docs/concepts.md` defines them.

@@ -7,7 +7,6 @@ bug in gong.
 
 import gc
 import importlib
-import os
 import sys
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -97,13 +96,7 @@ _FASTER_IF_NATIVE: Final = (
 )
 """Commands that are much slower without the native parts, except on small inputs."""
 
-_PORTABLE: Final = ("check", "verify", "convert")
-_IMPORTED_PERMANENTLY: Final = (*_PORTABLE, "search")
-_UNIX_MODULES: Final = ("fcntl", "pwd", "resource", "termios")
-
-
-def _needs_linux(command: str) -> InputError:
-    return InputError(f"`gong {command}` needs Linux; on Windows, run it in WSL")
+_IMPORTED_PERMANENTLY: Final = ("check", "verify", "convert", "search")
 
 
 def _tune_memory() -> None:
@@ -123,18 +116,11 @@ class _LazyGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in _COMMANDS:
             return None
-        if os.name != "posix" and cmd_name not in _PORTABLE:
-            raise _needs_linux(cmd_name)
         if cmd_name in _IN_HUGE_PAGES:
             _tune_memory()
         package = _PACKAGES.get(cmd_name, __name__)
         place, variable = _PLACES.get(cmd_name, (cmd_name, "command"))
-        try:
-            module = importlib.import_module(f"{package}.{place}")
-        except ModuleNotFoundError as error:
-            if error.name not in _UNIX_MODULES:
-                raise
-            raise _needs_linux(cmd_name) from error
+        module = importlib.import_module(f"{package}.{place}")
         command = getattr(module, variable)
         assert isinstance(command, click.Command)
         add_short_help(command)

@@ -315,7 +315,6 @@ def _result(
         "doubts": [],
         "known_failures": [],
         "warnings": [],
-        "minor_warnings": [],
         "never_succeeded": None,
         "stored_verdict": None,
         "not_checked": None,

@@ -15,7 +15,7 @@ SEEDS_MAX: Final = 1 << 63
 """Seeds are 64-bit numbers wherever they are stored."""
 
 
-class Seeds(click.ParamType):  # type: ignore[type-arg]  # generic since click 8.3 only
+class Seeds(click.ParamType[range]):
     """`1000` for the first thousand seeds, `17:19` for 17 and 18."""
 
     name = "seeds"

@@ -7,7 +7,7 @@ import click
 from gong.node.protocols import PROTOCOLS, UnknownProtocol, find_protocol
 
 
-class ProtocolName(click.ParamType):  # type: ignore[type-arg]  # generic since click 8.3 only
+class ProtocolName(click.ParamType[str]):
     """The name of a built-in protocol, or `package.module:NAME`."""
 
     name = "protocol"

@@ -23,7 +23,6 @@ from pathlib import Path
 
 # Older C libraries have no functions for these calls, whose numbers x86-64 and aarch64 share.
 _OPEN_TREE, _MOVE_MOUNT = 428, 429
-_NEW_USER, _NEW_MOUNTS = 0x10000000, 0x20000
 _AT_FDCWD, _FROM_DESCRIPTOR, _CLONE_RECURSIVELY = -100, 0x4, 0x8001
 _READ_ONLY, _REMOUNT, _BIND, _MOVE = 0x1, 0x20, 0x1000, 0x2000
 _RECURSIVE, _PRIVATE = 0x4000, 0x40000
@@ -244,7 +243,7 @@ def _make_read_only(place: Path) -> None:
 def _create_user_namespace() -> None:
     if user := os.geteuid():
         group = os.getegid()
-        _call("unshare", _NEW_USER | _NEW_MOUNTS)
+        os.unshare(os.CLONE_NEWUSER | os.CLONE_NEWNS)
         Path("/proc/self/setgroups").write_text("deny")
         Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
         Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
@@ -254,7 +253,7 @@ def _main() -> None:
     orders, (receiver, sender) = json.load(sys.stdin), socket.socketpair()
     of_machine = [order for order in orders if "layers" not in order]
     if os.fork() == 0:
-        _call("unshare", _NEW_MOUNTS)
+        os.unshare(os.CLONE_NEWNS)
         _call("mount", "", _ROOT, "", _RECURSIVE | _PRIVATE, "")
         for order in of_machine:
             _mount_tmp_of_machine(Path(order["work"]))

@@ -4,13 +4,12 @@ from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Literal
 
-from gong.enums import PublicEnum
 from gong.harness.cluster.network.interface import Ability
 
 Family = Literal["", "crash", "pause", "partition", "network", "disk", "clock"]
 
 
-class Need(Enum, metaclass=PublicEnum):
+class Need(Enum):
     """Something that a fault requires of the system or the machine, apart from its network."""
 
     LEADER = auto()
@@ -53,7 +52,7 @@ type Lacks = Mapping[Need | Ability, str]
 """The needs that a run cannot meet, each with the reason."""
 
 
-class Role(Enum, metaclass=PublicEnum):
+class Role(Enum):
     """How a plan uses a kind of fault."""
 
     LEADER = auto()

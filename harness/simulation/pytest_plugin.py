@@ -16,10 +16,8 @@ The histories and seeds of failed tests are saved in the folder `gong-failures`.
 
 An entry point loads this module into every pytest run where gong is installed, including runs that
 do not use gong. It therefore imports only pytest (Trio, the checker and the simulator come with the
-first fixture that needs them). It uses only what old releases of pytest and pluggy have too.
+first fixture that needs them).
 """
-
-from __future__ import annotations  # an older pluggy evaluates the annotations of a hook
 
 import sys
 from argparse import ArgumentTypeError
@@ -90,18 +88,15 @@ def _day(text: str) -> date:
     raise ArgumentTypeError(f"expected YYYY-MM-DD in the years 1971 to 2100, but got {text!r}")
 
 
-class _EndOfCall:
-    """A second implementation of the hook. Two in one module would need pluggy 1.0."""
-
-    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-    def pytest_runtest_call(self, item: pytest.Item) -> Iterator[None]:
-        yield
-        _RETURNED.add(item)
+@pytest.hookimpl(hookwrapper=True, tryfirst=True, specname="pytest_runtest_call")
+def pytest_end_of_call(item: pytest.Item) -> Iterator[None]:
+    """Note that the test has returned, after all other wrappers of the call."""
+    yield
+    _RETURNED.add(item)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Declare the marker for virtual time."""
-    config.pluginmanager.register(_EndOfCall())
     config.addinivalue_line(
         "markers",
         f"{_VIRTUAL_TIME}: run the test and its servers deterministically, in virtual time",
@@ -228,7 +223,7 @@ def _failure_of(evidence: Evidence, judge: Callable[[], None]) -> str | None:
     return None
 
 
-@pytest.hookimpl(hookwrapper=True)  # `wrapper=True` would need pluggy 1.2
+@pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, Result[pytest.TestReport]]:

@@ -19,7 +19,3 @@ class ServerEnded(AssertionError):
 
 class RunFailed(AssertionError):
     """The model accepts a system's history, but `gong run` would not let the run pass."""
-
-
-class UncheckedCall(UserWarning):
-    """gong issues no such warning: a call that no model checks is a doubt or a note of the verdict."""

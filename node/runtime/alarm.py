@@ -7,10 +7,10 @@ millisecond late on average. For a delay that models a fast network, that error 
 time being measured.
 """
 
-import ctypes
 import heapq
 import os
 import sys
+import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from itertools import count
@@ -21,14 +21,7 @@ import trio
 
 HAS_TIMERFD: Final = sys.platform == "linux"
 
-_CLOCK_MONOTONIC: Final = 1
-_FLAGS: Final = os.O_NONBLOCK | os.O_CLOEXEC if HAS_TIMERFD else 0
-"""TFD_NONBLOCK and TFD_CLOEXEC are defined as these (timerfd_create(2))."""
-
 _NS: Final = 1_000_000_000
-
-_TimerSpec = ctypes.c_long * 4
-"""struct itimerspec: interval and value, in seconds and nanoseconds each."""
 
 
 class Alarm(Protocol):
@@ -111,17 +104,14 @@ class _TimerAlarm:
     """Owned by `exact_alarm`, which closes its descriptor."""
 
     def __init__(self) -> None:
-        self._libc = ctypes.CDLL(None, use_errno=True)
-        self.descriptor: int = self._libc.timerfd_create(_CLOCK_MONOTONIC, _FLAGS)
-        if self.descriptor < 0:
-            raise OSError(ctypes.get_errno(), "timerfd_create")
+        self.descriptor = os.timerfd_create(
+            time.CLOCK_MONOTONIC, flags=os.TFD_NONBLOCK | os.TFD_CLOEXEC
+        )
 
     def ring_at(self, due: float) -> None:
         # Setting the timer also clears an unread expiration. A value of 0 would disarm it.
         left_ns = max(round((due - trio.current_time()) * _NS), 1)
-        spec = _TimerSpec(0, 0, *divmod(left_ns, _NS))
-        if self._libc.timerfd_settime(self.descriptor, 0, ctypes.byref(spec), None) < 0:
-            raise OSError(ctypes.get_errno(), "timerfd_settime")
+        os.timerfd_settime_ns(self.descriptor, initial=left_ns)
 
     async def wait(self) -> None:
         await trio.lowlevel.wait_readable(self.descriptor)

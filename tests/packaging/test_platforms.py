@@ -1,17 +1,14 @@
-"""gong on systems that lack Linux's names, with old releases of pytest, and where namespaces are restricted."""
+"""gong on systems that lack Linux's names, and where namespaces are restricted."""
 
-import ctypes
 import fcntl
 import os
 import platform
-import runpy
 import select
 import socket
 import subprocess
 import sys
 from pathlib import Path
 from random import Random
-from types import SimpleNamespace
 from typing import Final
 
 import pytest
@@ -23,7 +20,6 @@ from gong.harness.cluster.network.opening import open_network
 from gong.harness.cluster.nodes import open_system
 from gong.harness.concurrency.futures import processors
 from gong.harness.errors import StartError
-from gong.harness.simulation import pytest_plugin
 from gong.node.runtime.network.handshake import keep_alive
 from gong.node.runtime.persistence.disk import sync_data
 from tests.support.programs.small_store import System
@@ -36,7 +32,7 @@ for module, prefixes in {
     select: ("epoll", "EPOLL", "POLLRDHUP"),
     socket: ("TCP_KEEPIDLE", "TCP_USER_TIMEOUT", "TCP_INFO", "TCP_QUICKACK", "TCP_CORK", "AF_NETLINK"),
     fcntl: ("F_SETPIPE_SZ", "F_GETPIPE_SZ"),
-    os: ("fdatasync", "memfd_", "posix_fa", "sched_get", "sched_set", "pidfd_", "eventfd", "pipe2"),
+    os: ("fdatasync", "memfd_", "posix_fa", "sched_get", "sched_set", "pidfd_", "eventfd", "pipe2", "timerfd_", "TFD_", "CLONE_", "unshare", "setns"),
     time: ("CLOCK_BOOTTIME",),
 }.items():
     for name in dir(module):
@@ -103,21 +99,6 @@ async def test_linux_only_features_report_that_they_need_linux(
             await cluster.start_all()
 
 
-def test_the_plugin_loads_with_what_pytest_6_and_pluggy_0_have(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    def hookimpl(
-        *, hookwrapper: bool = False, tryfirst: bool = False, trylast: bool = False
-    ) -> object:
-        return pytest.hookimpl(hookwrapper=hookwrapper, tryfirst=tryfirst, trylast=trylast)
-
-    names = ("fixture", "FixtureRequest", "Item", "TempPathFactory")
-    old = SimpleNamespace(hookimpl=hookimpl, **{name: getattr(pytest, name) for name in names})
-    with monkeypatch.context() as patch:
-        patch.setitem(sys.modules, "pytest", old)
-        assert "pytest_runtest_makereport" in runpy.run_path(pytest_plugin.__file__)
-
-
 def test_a_user_namespace_that_apparmor_restricts_names_the_sysctl(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -126,8 +107,11 @@ def test_a_user_namespace_that_apparmor_restricts_names_the_sysctl(
     def deny(path: Path, _text: str) -> None:
         raise PermissionError(13, "Permission denied", str(path))
 
-    libc = SimpleNamespace(unshare=lambda flag: 0 if flag == switch_process._CLONE_NEWUSER else -1)
-    monkeypatch.setattr(ctypes, "CDLL", lambda *_, **__: libc)
+    def unshare(flags):
+        if flags != os.CLONE_NEWUSER:
+            raise PermissionError(1, "Operation not permitted")
+
+    monkeypatch.setattr(os, "unshare", unshare)
     monkeypatch.setattr(Path, "write_text", deny)
     with pytest.raises(switch_process._Cannot, match="apparmor_restrict_unprivileged_userns=0"):
         switch_process._become_able()

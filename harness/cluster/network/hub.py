@@ -21,7 +21,6 @@ from typing import Final
 from gong.harness.cluster.network.direct import LOOPBACK
 from gong.harness.cluster.network.interface import CLIENTS, CannotIsolate
 
-_CLONE_NEWNET: Final = 0x40000000
 _DETACH: Final = 2
 
 
@@ -103,11 +102,11 @@ class Hub:
             return socket.socket(family, kind, protocol)
         with Path("/proc/thread-self/ns/net").open("rb", buffering=0) as home:
             with (self._directory / str(end or "hub")).open("rb", buffering=0) as other:
-                _enter(other.fileno())
+                os.setns(other, os.CLONE_NEWNET)
             try:
                 return socket.socket(family, kind, protocol)
             finally:
-                _enter(home.fileno())
+                os.setns(home, os.CLONE_NEWNET)
 
 
 def hardware_address(end: int) -> bytes:
@@ -136,8 +135,3 @@ def mounting_hub(plan: Plan, parent: Path) -> Iterator[Hub]:
         for path in sorted(directory.iterdir()):
             ctypes.CDLL(None).umount2(bytes(path), _DETACH)
         shutil.rmtree(directory)
-
-
-def _enter(namespace: int) -> None:
-    if ctypes.CDLL(None, use_errno=True).setns(namespace, _CLONE_NEWNET):
-        raise OSError(number := ctypes.get_errno(), os.strerror(number))

@@ -3,13 +3,11 @@
 from enum import Enum
 from typing import Final, Protocol
 
-from gong.enums import PublicEnum
-
 CLIENTS: Final = 0
 """The number that stands for all clients together as one end of a link. Nodes count from 1."""
 
 
-class Ability(Enum, metaclass=PublicEnum):
+class Ability(Enum):
     """A kind of fault that a network may support."""
 
     CUT = "cut links"

@@ -15,7 +15,6 @@ gong names a method of `Switch` and its arguments.
 COUNTER is the descriptor of the shared memory from which gong reads `hits`.
 """
 
-import ctypes
 import json
 import os
 import select
@@ -33,9 +32,6 @@ from typing import Final, NamedTuple
 
 from gong.harness.cluster.network.listeners import open_table
 from gong.harness.cluster.network.switch import CLIENTS_OCTET, COUNTERS, Switch
-
-_CLONE_NEWUSER: Final = 0x10000000
-_CLONE_NEWNET: Final = 0x40000000
 
 _TUNSETIFF: Final = 0x400454CA
 _IFF_TUN: Final = 0x0001
@@ -134,15 +130,17 @@ def _become_able() -> bool:
     In a user namespace the user keeps its ID, so that servers that refuse to run as root still
     start.
     """
-    libc = ctypes.CDLL(None, use_errno=True)
-    if not libc.unshare(_CLONE_NEWNET):
+    with suppress(OSError):
+        os.unshare(os.CLONE_NEWNET)
         return False
     user, group = os.getuid(), os.getgid()
-    if libc.unshare(_CLONE_NEWUSER):
+    try:
+        os.unshare(os.CLONE_NEWUSER)
+    except OSError as why:
         raise _Cannot(
             "this user may create neither a network namespace nor a user namespace: "
-            f"{os.strerror(ctypes.get_errno())}. {_ALLOWING}"
-        )
+            f"{why.strerror}. {_ALLOWING}"
+        ) from why
     with _setting_up("a user namespace"):
         Path("/proc/self/setgroups").write_text("deny")
         Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
@@ -152,10 +150,10 @@ def _become_able() -> bool:
 
 def _make_namespace(address: str) -> _Namespace:
     """Create and enter a namespace that reaches the subnet of `address` through a TUN device."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.unshare(_CLONE_NEWNET):
-        why = os.strerror(ctypes.get_errno())
-        raise _Cannot(f"cannot create a network namespace: {why}. {_ALLOWING}")
+    try:
+        os.unshare(os.CLONE_NEWNET)
+    except OSError as why:
+        raise _Cannot(f"cannot create a network namespace: {why.strerror}. {_ALLOWING}") from why
     if not _TUN.exists():
         raise _Cannot(
             f"{_TUN} does not exist: load the kernel module tun, or give the container this device"

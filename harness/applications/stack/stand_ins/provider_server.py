@@ -20,12 +20,12 @@ from socketserver import BaseRequestHandler, ThreadingTCPServer
 from threading import Lock  # noqa: TID251 - importing Trio would double the time of a start
 from typing import Any, Final
 from urllib.parse import parse_qsl, urlsplit
+lazy from compression import zstd
 
 import h11
 
 _SAFE: Final = ("GET", "HEAD", "OPTIONS")
 _FIELD: Final = re.compile(r"\{([\w.]+)\}")
-_PACKAGES: Final = {"br": "brotli", "zstd": "zstandard"}
 _REASONS: Final = {each.value: each.phrase for each in HTTPStatus}
 
 
@@ -127,13 +127,13 @@ def _decompressor(name: str, data: bytes) -> Callable[[bytes], bytes]:
         return partial(zlib.decompress, wbits=zlib.MAX_WBITS if has_header else -zlib.MAX_WBITS)
     if name in {"identity", "utf-8"}:  # a character set is a common mistake here
         return bytes
-    if name not in _PACKAGES:
+    if name == "zstd":
+        return zstd.decompress
+    if name != "br":
         raise ValueError("gong does not know that encoding")
-    if not find_spec(package := _PACKAGES[name]):
-        raise ValueError(f"the package {package} is not installed")
-    module = import_module(package)
-    decoder = module if name == "br" else module.ZstdDecompressor().decompressobj()
-    return decoder.decompress  # type: ignore[no-any-return]
+    if not find_spec("brotli"):
+        raise ValueError("the package brotli is not installed")
+    return import_module("brotli").decompress  # type: ignore[no-any-return]
 
 
 def _parsed(data: bytes, content_type: str) -> tuple[str, dict[str, Any]]:

@@ -140,7 +140,7 @@ def test_a_routine_run_is_quiet_unless_verbose(gong, tmp_path, command):
     assert (code, err) == (0, "")
     result = json.loads(out)["histories"][0] if command == "stats" else json.loads(out)
     assert "healings ended nothing" in str(result["notes" if command == "check" else "warnings"])
-    assert result["minor_warnings"] == result["warnings"]
+    assert result.get("minor_warnings", []) == result["warnings"]
     assert " warning" not in gong("check", tmp_path)[1].splitlines()[0]
     assert "note: these healings ended nothing" in gong(command, run, "--verbose")[2]
 

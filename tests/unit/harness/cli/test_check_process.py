@@ -43,24 +43,7 @@ def run_after(prelude, *arguments):
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
-# Without `resource`, the peak comes from /proc, where it does not include that of pytest.
-WITHOUT_UNIX = (
-    "import os, sys; sys.modules.update(resource=None, fcntl=None, pwd=None); del os.sysconf"
-)
 needs_proc = pytest.mark.skipif(sys.platform != "linux", reason="the test reads /proc")
-
-
-@pytest.mark.slow
-@needs_proc
-def test_convert_check_and_verify_need_no_unix_modules(tmp_path):
-    history, certificate = tmp_path / "history.edn", tmp_path / "certificate.json"
-    for status, *arguments in (
-        (0, "convert", STALE, history),
-        (1, "check", history, "--model", "register", "--certificate", certificate),
-        (0, "verify", history, certificate),
-    ):
-        done = run_after(WITHOUT_UNIX, *arguments)
-        assert done.returncode == status, done.stderr
 
 
 @pytest.mark.slow
@@ -80,7 +63,7 @@ def test_the_memory_limit_holds_while_a_file_loads(header, line, count, tmp_path
     with path.open("w") as file:
         file.write(header)
         file.writelines(line.replace("N", str(n)) for n in range(1, count))
-    done = run_after(WITHOUT_UNIX, "check", path, "--model=register", "--memory-limit=60", "--json")
+    done = run_after("pass", "check", path, "--model=register", "--memory-limit=60", "--json")
     path.unlink()
     result = json.loads(done.stdout)
     assert done.returncode == 2

@@ -138,7 +138,7 @@ def test_the_rules_give_the_verdict(capsys, tmp_path, *, layout, name, rules, la
     result = json.loads(out)
     assert (result["ok"], result["info"]) == (4, 1)
     if status == 0:
-        assert result["warnings"] == result["minor_warnings"]
+        assert result["warnings"] == []
 
 
 RULES = "f=input.type", "value=input.value", "output=output.value:=null"

@@ -7,6 +7,7 @@ import socket
 import subprocess
 import time
 import zlib
+from compression import zstd
 from contextlib import contextmanager
 from http.client import HTTPConnection
 from types import SimpleNamespace
@@ -64,6 +65,7 @@ def serving(stand_in, directory):
 @pytest.mark.parametrize(
     ("body", "headers"),
     [
+        (zstd.compress(ORDER), {"content-encoding": "zstd"}),
         (gzip.compress(ORDER, mtime=0), {"content-encoding": "GZIP"}),
         (zlib.compress(ORDER), {"content-encoding": "deflate"}),
         (zlib.compress(ORDER, wbits=-15), {"content-encoding": "deflate"}),
@@ -73,7 +75,17 @@ def serving(stand_in, directory):
         (ORDER.decode().encode("utf-8-sig"), {}),
         (b"a=%7B%22order%22%3A%227%22%7D", {}),
     ],
-    ids=["gzip", "deflate", "raw", "twice", "multipart", "utf-16", "mark", "json in a form"],
+    ids=[
+        "zstd",
+        "gzip",
+        "deflate",
+        "raw",
+        "twice",
+        "multipart",
+        "utf-16",
+        "mark",
+        "json in a form",
+    ],
 )
 def test_a_provider_finds_a_field_in_any_body(tmp_path, body, headers):
     Ledger(tmp_path / RECEIVED, "", []).answer("POST", "/", headers, body)
