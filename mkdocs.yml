@@ -47,6 +47,7 @@ nav:
       - Guides:
           - databases/init.md
           - databases/writing-an-adapter.md
+          - databases/no-lost-writes.md
           - databases/transactions.md
           - databases/embedded-stores.md
           - databases/client-protocol.md

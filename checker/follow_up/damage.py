@@ -77,17 +77,13 @@ def with_damage(
     meter = meter or own_allowance(len(history.operations))
     found = _earliest(found, history, model, recovery, meter)
     found = with_lost_write(found, history, model, recovery)
-    traits = traits_of(model)
-    has_transactions = _has_transactions(model)
-    if found.details is None or not (
-        has_transactions or holds_values(model) or traits.has_elements
-    ):
+    if found.details is None or not counts_losses(model):
         return found
     history = interpreted(history, model)
     # A longer file is checked in less time than it takes to create all of its operations.
     is_whole = len(history.operations) <= OPERATIONS_MAX or recovery.final_reads < inf
     stranded = ""
-    if has_transactions:
+    if _has_transactions(model):
         operations = history.operations if is_whole else ()
         losses, retracted = _damage_of_transactions(operations, model, recovery)
     else:
@@ -115,6 +111,31 @@ def with_damage(
     except LimitReached:
         unacknowledged = _CUT_SHORT
     return with_line(found, " ".join(filter(None, (counted, stranded, unacknowledged))))
+
+
+def counts_losses(model: Model) -> bool:
+    """Return whether the lost writes of this model can be found without a search."""
+    return _has_transactions(model) or holds_values(model) or traits_of(model).has_elements
+
+
+def misses_writes(history: History, model: Model, since: float) -> bool:
+    """Return whether the reads after this time miss an acknowledged write on every node.
+
+    Unlike `with_damage`, this does not ask whether the system has had the time to catch up.
+    """
+    if since == inf or not counts_losses(model):
+        return False
+    history, recovery = interpreted(history, model), Recovery(final_reads=since)
+    if _has_transactions(model):
+        losses, _ = _damage_of_transactions(history.operations, model, recovery)
+    else:
+        parts = _by_key(history.operations, model)
+        registers = _registers(parts, history, model)
+        if any(each.missed_by(each.last_reads(since)) for each in registers.values()):
+            return True
+        others = {key: part for key, part in parts.items() if key not in registers}
+        losses = [*_losses(others, {}, recovery)]
+    return any(each.last_read.call_time > since for each in losses)
 
 
 def _earliest(
@@ -187,16 +208,25 @@ _Use = tuple[Operation, Any]
 def _additions_and_reads(part: Sequence[Operation]) -> tuple[list[_Use], list[_Use]]:
     """Return the additions to a set, a list or a string that nothing may have undone, and the reads."""
     removed = {token(o.value) for o in part if o.f == "remove"}
-    replacing = (o for o in part if o.f in ("put", "write", "cas", "delete"))
+    overwrites = (o for o in part if o.f in ("put", "write", "cas", "delete") and not o.is_mismatch)
+    replacing = sorted(overwrites, key=end)
     replaced = max(map(end, replacing), default=-inf)
     done = [o for o in part if o.outcome is Outcome.OK]
     added = [
         o for o in part if o.f in ("add", "append") and o.call > replaced and o.output is not False
     ]
+    if replacing and _begins_string(*reversed(replacing[-2:])):
+        added.insert(0, replacing[-1])
     return (
         [(o, token(o.value)) for o in added if token(o.value) not in removed],
         [(o, o.output) for o in done if o.f in GETS],
     )
+
+
+def _begins_string(last: Operation, before: Operation | None = None) -> bool:
+    """Return whether the last write that replaces a string is an acknowledged put without a rival."""
+    is_put = last.f in ("put", "write") and last.outcome is Outcome.OK
+    return is_put and isinstance(last.value, str) and (before is None or end(before) < last.call)
 
 
 def _has_transactions(model: Model) -> bool:

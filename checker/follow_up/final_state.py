@@ -64,7 +64,12 @@ class _Key:
 
 def may_hide_losses(model: Model, guarantees: Sequence[str]) -> bool:
     """Return whether a history can have these guarantees although `missing_writes` finds some."""
-    return is_built_in(model) and model.name in _MODELS and _IN_REAL_TIME.isdisjoint(guarantees)
+    return is_built_in(model) and model.name in _MODELS and not is_in_real_time(guarantees)
+
+
+def is_in_real_time(guarantees: Sequence[str]) -> bool:
+    """Return whether one of these guarantees forbids stale reads."""
+    return not _IN_REAL_TIME.isdisjoint(guarantees)
 
 
 def missing_writes(

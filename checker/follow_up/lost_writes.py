@@ -29,7 +29,7 @@ from gong.history.analysis import NS_PER_S
 
 OPERATIONS_MAX: Final = 100_000
 """A key with more operations is not examined, because that would take longer than the check."""
-_LAG_MAX_S: Final = 5
+LAG_MAX_S: Final = 5
 """Without a fault, a write must be missing for this long to count as lost. It is a guess at the
 longest usual lag of a replica or a cache."""
 
@@ -194,10 +194,19 @@ class RegisterHistory:
         last = self.last_read
         if last is None or self._has_appends:
             return []
-        value = self.found(last)
-        acknowledged = (o for o in self.writes if end(o) < last.call)
-        newer = sorted((o for o in acknowledged if self.is_older(value, o)), key=start)
+        newer = self.missed_by([last, *self.last_reads(recovery.final_reads)])
         return newer if newer and self.proof_of_loss(last, newer[0], recovery) else []
+
+    def last_reads(self, since: float) -> list[Operation]:
+        """Return the last read of each node that has served one after this time."""
+        reads = (o for o in self.finds if o.call_time > since and not self.changes(o))
+        return [*{o.node: o for o in reads}.values()]
+
+    def missed_by(self, reads: Sequence[Operation]) -> list[Operation]:
+        """Return the acknowledged writes that came after the values of all these reads."""
+        first = min(map(start, reads), default=-inf)
+        written = max((self._written_by.get(self.found(o), inf) for o in reads), default=inf)
+        return sorted((o for o in self.writes if written < o.call and end(o) < first), key=start)
 
     def retracted(self, recovery: Recovery) -> list[Operation]:
         """Return the writes without a response that were read, and that are gone in the end."""
@@ -265,14 +274,15 @@ class RegisterHistory:
         # leader returned before them therefore says nothing about the data that remains.
         since = max(healed, recovery.final_reads) if is_final else healed
         latest = {o.node: o for o in self.finds if o.call_time > since}
+        values = map(self.found, latest.values())
         if (
             last.call_time <= healed
-            or any(self.found(o) != old for o in latest.values())
+            or not all(each == old or self.is_older(each, write) for each in values)
             or any(last.call < end(o) < inf for o in self.writes)
         ):
             return None
         has_waited = (
-            self._history.has_times and last.call_time - write.call_time >= _LAG_MAX_S * NS_PER_S
+            self._history.has_times and last.call_time - write.call_time >= LAG_MAX_S * NS_PER_S
         )
         if healed < write.call_time and not has_waited:
             return None

@@ -5,7 +5,7 @@ again without the results that show its violation, until it has no more. Removin
 a violation, so each one that this finds is in the real history too.
 """
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from math import inf
 from typing import Any
@@ -13,6 +13,9 @@ from typing import Any
 from msgspec import structs
 
 from gong.checker.explain.explanation import Anomaly
+from gong.checker.follow_up.damage import counts_losses, misses_writes
+from gong.checker.follow_up.final_reads import anomaly_of_final_reads, final_reads_of
+from gong.checker.follow_up.final_state import is_in_real_time
 from gong.checker.follow_up.lost_writes import RegisterHistory, holds_values
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.tally import Tally
@@ -101,8 +104,23 @@ class RestOfHistory:
 
     def sightings(self) -> Iterator[Finding]:
         """Yield all anomalies that can be found. The caller may stop at one that it does not accept."""
+        firsts: dict[str, Finding] = {}
         for guarantee, part in self._parts(self.history.operations):
-            yield from self._examine(part, guarantee)
+            for each in self._examine(part, guarantee):
+                firsts.setdefault(each.name, each)
+                yield each
+        if firsts and Anomaly.LOST_WRITE not in firsts and (last := self._final_anomaly(firsts)):
+            # As for any lost write, a regular expression is compared with the explanation.
+            yield anomaly(last, next(iter(firsts.values())).text)
+
+    def _final_anomaly(self, seen: Collection[str]) -> str | None:
+        """Return what the final reads show. Their own checks may take a loss for another stale read."""
+        history, model, since = self.history, self.model, final_reads_of(self.history)
+        if not is_in_real_time(self.guarantees):
+            return None
+        if counts_losses(model):
+            return Anomaly.LOST_WRITE if misses_writes(history, model, since) else None
+        return anomaly_of_final_reads(history, model, since) if Anomaly.STALE_READ in seen else None
 
     def sightings_before(self, time: float) -> Iterator[Finding]:
         """Yield the anomalies that the history already had at this time."""

@@ -7,6 +7,7 @@ from math import inf
 from gong.checker.doubting.survey import clients_of
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.damage import with_damage
+from gong.checker.follow_up.final_reads import final_reads_of
 from gong.checker.follow_up.lost_writes import Recovery
 from gong.checker.formal import check
 from gong.checker.known.rest_of_history import RestOfHistory, anomaly
@@ -59,9 +60,7 @@ def _with_losses[Violation: NotLinearizable | Invalid](
     verdict: Violation, history: History, model: Model
 ) -> Violation:
     """Name a lost write as a run does, because the declaration of a stale read must not accept it."""
-    heals = [e.time for e in history.annotations if e.f == "heal" and e.time is not None]
-    is_run = "nemesis" in history.header
-    recovery = Recovery(final_reads=max(heals, default=inf) if is_run else inf)
+    recovery = Recovery(final_reads=final_reads_of(history))
     found = with_damage(verdict.counterexample, history, model, recovery)
     return replace(verdict, counterexample=found)
 

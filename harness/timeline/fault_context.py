@@ -11,6 +11,7 @@ from gong.checker.budget import Meter
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.before_faults import remark_on_beginning
 from gong.checker.follow_up.damage import with_damage, with_line
+from gong.checker.follow_up.final_reads import final_reads_of
 from gong.checker.follow_up.lost_writes import Recovery
 from gong.checker.follow_up.time_allowance import own_allowance
 from gong.harness.formatting.plurals import count_of, duration
@@ -104,12 +105,10 @@ def with_fewer_faults(lines: Sequence[str], most: int) -> list[str]:
 
 def _recovery(history: History) -> Recovery:
     faults = separate_faults(history)
-    # Only in a run do the final reads follow "heal". A test may heal whenever it likes.
-    heals = [e.time for e in history.annotations if e.f == "heal" and e.time is not None]
     return Recovery(
         faults=[(fault.start, fault.end) for fault in faults],
         crashes=[fault.start for fault in faults if fault.is_crash],
-        final_reads=max(heals, default=inf) if "nemesis" in history.header else inf,
+        final_reads=final_reads_of(history),
     )
 
 

@@ -1,5 +1,6 @@
-"""The page about virtual time."""
+"""The pages whose runs are in virtual time."""
 
+from tests.support.harness.disks import need_disks
 from tests.support.pages import Step, follows
 
 
@@ -19,4 +20,14 @@ def test_a_search_finds_a_bug_of_the_scoreboard(page):
 
 @follows("running/search.md", Step("--system etcd", replace={"--cpu 30": "--cpu 20"}, seconds=None))
 def test_a_search_that_passes_has_the_lines_that_the_page_explains(page):
+    page.follow()
+
+
+@follows(
+    "databases/no-lost-writes.md",
+    Step("etcd:serializable", status=0, seconds=None, prints="only by failures that the test"),
+    Step("--system redis", seconds=None, prints="Writes were lost: the final reads miss"),
+)
+def test_a_declaration_of_stale_reads_accepts_no_lost_write(page):
+    need_disks()
     page.follow()

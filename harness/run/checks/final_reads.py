@@ -1,17 +1,26 @@
 """Check that the healed system still returns the data that it has acknowledged.
 
 A model does not object to a read that fails, and a weak guarantee does not object to a stale one. The
-run repeats its final reads while `losses_in` finds something, so a replica that only lags has caught up.
+run repeats its final reads while `losses_in` or `may_hide_writes` finds something, so a replica that only
+lags has caught up.
 """
 
+from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum, auto
 from itertools import dropwhile
 from typing import Final, NamedTuple
 
-from gong.checker import Model, find_model
-from gong.checker.follow_up.final_state import describe, may_hide_losses, missing_writes
+from gong.checker import Anomaly, Model, find_model
+from gong.checker.follow_up.damage import counts_losses, misses_writes
+from gong.checker.follow_up.final_reads import anomaly_of_final_reads
+from gong.checker.follow_up.final_state import (
+    describe,
+    is_in_real_time,
+    may_hide_losses,
+    missing_writes,
+)
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.values import show
@@ -19,7 +28,9 @@ from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import EndedRun
+from gong.harness.run.checks.history import guarantees_of
 from gong.harness.run.checks.refusals import IF_LIMITED, predictions_of
+from gong.harness.run.declarations import declarations_in
 from gong.harness.run.observations import FinalReads
 from gong.harness.timeline.access import Access, Accesses
 from gong.harness.timeline.availability import Service
@@ -29,6 +40,9 @@ from gong.history import History, Operation, Outcome
 
 UNREADABLE: Final = "unreadable"
 """The subject of a loss whose reads keep failing."""
+_LATEST_MAX: Final = 5_000
+"""If only the name of a failure is at stake, gong looks for missing writes among so many operations.
+Each takes about 13 microseconds, in every run, and a system hides only its latest writes."""
 _REMOVALS: Final = ("delete", "delete-range", "remove")
 
 
@@ -165,6 +179,30 @@ def serves_refused_reads(history: History, since: int) -> bool:
 def may_have_losses(reads: FinalReads, model: Model | None, options: RunOptions) -> bool:
     """Return whether it is worth loading the history for `losses_in`."""
     return reads.has_failures or _is_weak(model, options)
+
+
+def may_hide_writes(history: History, reads: FinalReads, model: Model, options: RunOptions) -> bool:
+    """Return whether the final reads miss a write, although the guarantee allows no stale reads."""
+    if not (is_decisive := accepts_stale_reads(options)):
+        first = bisect_left(history.operations, reads.began, key=lambda each: each.call_time)
+        latest = history.operations[max(0, first - _LATEST_MAX) :]
+        history = replace(history, operations=latest, columns=None)
+    try:
+        if not is_in_real_time(guarantees_of(options, history.header, model)):
+            return False
+        if counts_losses(model):
+            return misses_writes(history, model, reads.began)
+        return is_decisive and bool(anomaly_of_final_reads(history, model, reads.began))
+    except Exception:
+        # Nothing has validated the results, or tried a user's model, so far. The check of the
+        # history runs the same code on a violation, and reports whose mistake this is.
+        return False
+
+
+def accepts_stale_reads(options: RunOptions) -> bool:
+    """Return whether the outcome may depend on whether a missing write appears later."""
+    names = [{*each.anomalies} for each in declarations_in(options.known_failures)]
+    return any(each & {Anomaly.STALE_READ, Kind.VIOLATION} for each in names)
 
 
 def losses_in(

@@ -7,6 +7,7 @@ from typing import Final
 
 import trio
 
+from gong.checker.follow_up.lost_writes import LAG_MAX_S
 from gong.harness.cluster.clients import Client
 from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.nodes import SystemCluster
@@ -14,8 +15,10 @@ from gong.harness.run.checks.final_reads import (
     UNREADABLE,
     Extent,
     Loss,
+    accepts_stale_reads,
     losses_in,
     may_have_losses,
+    may_hide_writes,
     serves_refused_reads,
 )
 from gong.harness.run.observations import FinalReads, Healed
@@ -110,26 +113,43 @@ class _Repetition:
 
     async def _read_until_complete(self, limit_s: float) -> str | None:
         """Repeat the final reads for a while if they lack acknowledged data. Return their problem."""
-        context, readers, reader = self._context, self._readers, self._reader
-        model, has_secondaries = model_of(self._reads.workload), readers.has_secondaries()
+        readers, reader = self._readers, self._reader
+        has_secondaries = readers.has_secondaries()
         read = partial(
             read_each_node, limit_s=limit_s, has_secondaries=has_secondaries, blamed=readers.blamed
         )
-        patience_s = readers.patience_s + context.fault_stats.backoff_s
         began, pause_s = trio.current_time(), _CATCH_UP_PAUSE_S
         while not (problem := await read(readers.clients, self._read_node)) and reader.result:
             final = reader.result = replace(reader.result, has_secondaries=has_secondaries)
-            is_over = context.options.expect_losses or final.waited_s >= patience_s
-            if is_over or not may_have_losses(final, model, context.options):
+            if (left_s := await self._patience_s(final) - final.waited_s) <= 0:
                 break
-            history = await trio.to_thread.run_sync(context.history)
-            losses = losses_in(history, final, model, context.options, attempts_min=1)
-            if all(each.extent is Extent.NOTHING for each in losses):
-                break
-            await trio.sleep(min(pause_s, patience_s - final.waited_s))
+            await self._reads.responses.spare_writes.send(readers.clients)
+            await trio.sleep(min(pause_s, left_s))
             reader.result = replace(final, waited_s=trio.current_time() - began)
             pause_s *= 2
         return problem
+
+    async def _patience_s(self, final: FinalReads) -> float:
+        """Return for how long in all to wait for the data that the final reads lack, or 0."""
+        context, model = self._context, model_of(self._reads.workload)
+        options, patience_s = context.options, self._readers.patience_s
+        patience_s += context.fault_stats.backoff_s
+        may_lose = not options.expect_losses and may_have_losses(final, model, options)
+        if final.waited_s >= patience_s or not (may_lose or model):
+            return 0
+        history = await trio.to_thread.run_sync(context.history)
+        if may_lose:
+            losses = losses_in(history, final, model, options, attempts_min=1)
+            if any(each.extent is not Extent.NOTHING for each in losses):
+                return patience_s
+        if model is None or not await trio.to_thread.run_sync(
+            may_hide_writes, history, final, model, options
+        ):
+            return 0
+        if accepts_stale_reads(options):
+            return patience_s
+        # The run fails anyway, and only the name is open. Without a fault, a loss takes time to prove.
+        return _CATCH_UP_PAUSE_S if context.fault_stats.faults else LAG_MAX_S
 
     async def _has_only_lost_keys(self) -> bool:
         """Return whether nodes that seem stuck serve all reads but those of data that is gone.

@@ -13,6 +13,7 @@ from gong.harness.run.checks.refusals import has_own_operations, predictions_of
 from gong.harness.run.phases.never_worked import FirstSuccesses
 from gong.harness.run.phases.rate_limits import RateLimits
 from gong.harness.run.phases.recovery import Recovery
+from gong.harness.run.phases.spare_writes import SpareWrites
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.timeline.access import Access
 from gong.harness.user_code import raised_by
@@ -37,6 +38,7 @@ class Responses:
         """`stop` ends the load, if a client of `client_type` cannot perform some operation."""
         self.recovery: Final = recovery
         self.rate_limits: Final = RateLimits(lambda: bool(context.fault_stats.faults))
+        self.spare_writes: Final = SpareWrites(workload)
         self.early_answers: Final[dict[str, bool]] = {}
         """See `Loaded`."""
         self._first_successes = FirstSuccesses(
@@ -56,6 +58,7 @@ class Responses:
                 self.early_answers.setdefault(client.node.name, False)
             response = await send(request)
             self._note_writer(client, request, response, called)
+            self.spare_writes.follow(request, response)
             self._note_first_success(client, request, response, is_final=is_final)
             is_write = self._accesses.of(request.f, request.value) is Access.WRITE
             is_ok, is_early = isinstance(response, Ok), not stats.faults
