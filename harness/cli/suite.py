@@ -132,9 +132,8 @@ class _SuiteCommand(click.Command):
 )
 @click.option(
     "--resume/--no-resume",
-    default=True,
-    show_default=True,
-    help="Whether to continue an interrupted suite with the same definition.",
+    help="Continue an interrupted suite with the same definition. Its finished runs count, so the "
+    "code under test must be unchanged.",
 )
 @out_option(help="The directory in which the suite's directory is created.")
 @scheduler_options
@@ -197,7 +196,7 @@ def command(
     if shows_stats and any(each.run for each in result.runs):
         _show_stats(suite.path, is_on_stderr=as_json)
     if not result.is_complete:
-        echo("Run the same command again to resume the suite.", err=True)
+        echo("To continue with unchanged code, run the same command with --resume.", err=True)
     return CODES[result.outcome]
 
 

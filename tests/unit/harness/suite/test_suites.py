@@ -97,12 +97,21 @@ def test_an_interrupted_suite_is_undecided_and_resumes_with_the_same_seeds(runs,
     runs.interrupt_at = 2
     assert gong(*command).code == 2
     runs.interrupt_at = None
-    done = gong(*command)
+    done = gong(*command, "--resume")
     assert (done.code, "Resuming after 2 runs" in done.err) == (0, True)
     seeds = [call["seed"] for call in runs.calls]
     assert seeds == list(range(seeds[0], seeds[0] + 5))
-    assert gong(*command).code == 0
+    assert gong(*command, "--resume").code == 0
     assert len(list(Path("runs").iterdir())) == 2, "a finished suite starts anew"
+
+
+def test_a_suite_resumes_only_on_request_because_the_code_may_have_changed(runs, gong):
+    command = ("suite", "--system", GOOD, "--repeat=3", "--jobs=1")
+    runs.interrupt_at = 2
+    assert "--resume" in gong(*command).err
+    runs.interrupt_at = None
+    assert gong(*command).code == 0
+    assert len(runs.calls) == 2 + 3
 
 
 def test_a_suite_lists_its_runs_in_a_page(runs, gong):
@@ -197,7 +206,7 @@ def test_a_secret_reaches_the_runs_but_no_file_and_no_output(runs, gong):
     runs.interrupt_at = 1
     interrupted = gong("suite", "s.toml", "--jobs=1")
     runs.interrupt_at = None
-    resumed = gong("suite", "s.toml", "--jobs=1", "--json")
+    resumed = gong("suite", "s.toml", "--jobs=1", "--json", "--resume")
     assert "Resuming after 1 run" in resumed.err
     assert [each["settings"] for each in runs.calls] == [(first,), (second,)]
     Path("bad.toml").write_text(f'[options]\nsetting = ["{first}" "]')
@@ -225,7 +234,7 @@ def test_a_suite_that_version_0_4_0_stored_with_its_secrets_resumes_and_loses_th
     file = Path("runs/suite-20260101T000000Z/suite.json")
     file.parent.mkdir(parents=True)
     file.write_text(json.dumps(stored))
-    resumed = gong("suite", "s.toml", "--jobs=1")
+    resumed = gong("suite", "s.toml", "--jobs=1", "--resume")
     assert resumed.code == 0
     assert [(each["settings"], each["seed"]) for each in runs.calls] == [((settings[1],), 608160)]
     assert json.loads(file.read_text())["is_complete"]
