@@ -28,6 +28,7 @@ from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.keeping import keep_failure
 from gong.harness.search.next_command import CommandLine
+from gong.harness.search.original import add_original
 from gong.harness.search.planning import check_of, try_check, try_out
 from gong.harness.search.retries import Retry
 from gong.harness.search.running import Search
@@ -138,7 +139,7 @@ def perform_search(
             workers = stack.enter_context(connect(params["scheduler"], names, params["send"]))
             trial = result_of(workers.submit(trying, portable_job(job)))
         if checked and trial.image_ids != RunDirectory(checked.source).read_options().image_ids:
-            checked.first = None  # a replay would run the old images
+            checked.forgo_replays()  # a replay would run the old images
         trial.announce()
         perform, jobs = place_runs(
             workers,
@@ -205,8 +206,9 @@ def _to_check(run: Path, given: Mapping[str, Any], params: Mapping[str, Any]) ->
     if run.is_symlink():  # `latest` may soon name another run
         run = run.parent / run.readlink()
     checked, job = check_of(run, given, has_own_environment=params["own_environment"])
+    add_original(checked, given)
     if params["scheduler"] is not None:
-        checked.first = None
+        checked.forgo_replays()
     for note in checked.announcements():
         echo(f"note: {note}", err=True)
     return checked, job

@@ -60,6 +60,11 @@ class Retry:
     recurrence: Recurrence = field(default_factory=Recurrence)
     named: Mapping[str, str | None] = field(default_factory=dict)
     """In the check of a fix, the options "test" and "system" of the run."""
+    original: Retry | None = None
+    """In the check of a shrunk run's fix, the run that was shrunk. The steps that shrinking has
+    removed may cause the same failure through a second bug."""
+    why_no_original: str = ""
+    """Why that run cannot be tried."""
     started: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
     has_recurred: bool = False
@@ -76,6 +81,30 @@ class Retry:
     _obstacles: set[str] = field(default_factory=set)
     """Events that seem to be gone. Waiting for one uses up the time of the later steps, which may be
     those that matter, so every second pair of runs skips them."""
+
+    def next_retry(self) -> Retry:
+        """Return whose steps the next run of a check tries. The shrunk steps are quicker, and go first."""
+        is_due = self.started >= RUNS_MIN and self._owes_original
+        return self.original if self.original and is_due else self
+
+    def forgo_replays(self) -> None:
+        """Perform only new runs, because the stored ones cannot be replayed with the fix."""
+        self.first = None
+        if self.original:
+            self.original.forgo_replays()
+
+    @property
+    def _owes_original(self) -> bool:
+        return self.original is not None and self.original.outcomes.total() < RUNS_MIN
+
+    @property
+    def _lacks_pass_of_original(self) -> bool:
+        return self._owes_original or bool(self.original and not self.original.passes)
+
+    @property
+    def is_not_fixed(self) -> bool:
+        """Whether the failure has recurred, with its own steps or with those of the original run."""
+        return self.has_recurred or bool(self.original and self.original.has_recurred)
 
     def next_job(self, usual: Job) -> Job:
         """Return the job of the next run, given that of a new run of the search."""
@@ -132,6 +161,11 @@ class Retry:
         return sum(runs for reached, runs in self._passes.items() if not reached.isdisjoint(places))
 
     @property
+    def passes(self) -> int:
+        """The number of runs that passed with the checks that had failed."""
+        return self._passes.total()
+
+    @property
     def times_reached(self) -> int:
         """The number of runs that passed and reached a step, for the step with the fewest."""
         # If a place turns out to exist after all, what was done at its successors no longer counts.
@@ -142,7 +176,8 @@ class Retry:
     @property
     def is_verified(self) -> bool:
         """Whether enough runs have passed to count as evidence of a fix."""
-        return self._has_enough_runs and not self.lacks_environment
+        is_blocked = self.lacks_environment or self._lacks_pass_of_original
+        return self._has_enough_runs and not is_blocked
 
     @property
     def lacks_environment(self) -> bool:
@@ -181,7 +216,7 @@ class Retry:
         if outcomes["failed"]:
             return self.has_answer
         if self._has_enough_runs and outcomes["passed"] >= outcomes["undecided"]:
-            return True
+            return not self._owes_original
         if self.lacks_environment:
             return runs > 0
         if self._reached_min > _OVERTIME_RUNS_MAX:
@@ -196,8 +231,10 @@ class Retry:
     @property
     def needs_more_runs(self) -> bool:
         """Whether the code still reaches each step and check, but too few runs have done so."""
+        if self._has_enough_runs:
+            return self._owes_original
         lacks_check = bool(self._skipped) and not self._passes
-        return not (self._has_enough_runs or lacks_check) and {*self.scenario.goals} <= self._seen
+        return not lacks_check and {*self.scenario.goals} <= self._seen
 
     @property
     def needs_run(self) -> bool:
@@ -212,9 +249,17 @@ class Retry:
 
     def why_untested(self) -> str:
         """Say why the runs are too little evidence."""
-        runs = count_of(self.outcomes.total(), "run")
         if self.lacks_environment and self.times_reached:
             return self._other_shell
+        if self._has_enough_runs and (original := self.original):
+            return (
+                f"the shrunk steps no longer fail, but those of the original run {original.source} "
+                f"passed in {original.passes} of the {RUNS_MIN} runs that a check gives them"
+            )
+        return self._why_too_few_passes()
+
+    def _why_too_few_passes(self) -> str:
+        runs = count_of(self.outcomes.total(), "run")
         if self._skipped and self._passes.total() < self._skipped.total():
             [(check, skips)] = self._skipped.most_common(1)
             return (
@@ -282,8 +327,19 @@ class Retry:
         return [note] if names else []
 
     def measured(self) -> list[str]:
-        """Say how often such runs had failed, if that is known."""
-        return [f"Before the fix, {self._rarity}."] if self.recurrence.runs else []
+        """Say what the original run's steps have shown, and how often the failure had recurred."""
+        lines = []
+        if original := self.original:
+            runs = count_of(original.outcomes.total(), "run")
+            lines.append(
+                f"The steps of the original run were reached {times(original.times_reached)} in "
+                f"{runs}, and did not fail either."
+            )
+        elif self.why_no_original:
+            lines.append(f"The steps of the original run were not tried: {self.why_no_original}.")
+        if self.recurrence.runs:
+            lines.append(f"Before the fix, {self._rarity}.")
+        return lines
 
     def evidence(self) -> str:
         """Say what the runs have shown, if none has failed."""
@@ -301,6 +357,8 @@ class Retry:
 
     def is_about_replaced_call(self, found: Finding) -> bool:
         """Return whether a run has missed a call only because gong did not yet know its successor."""
+        if self.original and self.original.is_about_replaced_call(found):
+            return True
         is_miss = found.kind in {Kind.NOT_REACHED, Kind.TOO_QUIET}
         is_replaced = found.subject in self.replaced.successors(self.scenario)
         return found.level == "note" and is_miss and is_replaced

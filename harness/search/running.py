@@ -333,6 +333,8 @@ class Search:
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:
         """Return the earlier failure that the next run tries, or None for a new run."""
+        if self.checked:
+            return self.checked.next_retry()
         has_time = self.tally.used_share(elapsed_s) < _STORED_SHARE
         if self.tally.rounds and self.tally.rounds.wanted:
             # The length of such a search is unknown, so stored failures take turns with new runs.
@@ -341,7 +343,7 @@ class Search:
         waiting = [r for r in self.trial.retries if r.started < most and not r.outcomes["failed"]]
         if self._new_runs:
             waiting += [r for r in self.trial.retries if r.needs_run and r.started < r.runs_owed]
-        return self.checked or min(waiting, key=lambda retry: retry.started, default=None)
+        return min(waiting, key=lambda retry: retry.started, default=None)
 
     def _concluded(self, result: RunResult, gaps: list[Finding]) -> RunResult:
         """Store the failures, and add what the search has shown about the earlier ones."""
@@ -389,7 +391,7 @@ class Search:
         if result.outcome == "passed":
             answer = f"Fixed ({checked.scenario.fingerprint}). {result.answer}"
             return replace(result, answer=answer, search=replace(searched, fix="fixed"))
-        if checked.has_recurred:
+        if checked.is_not_fixed:
             return replace(result, search=replace(searched, fix="not fixed"))
         return replace(result, search=replace(searched, fix="a different failure"))
 
@@ -443,7 +445,7 @@ class Search:
 
     def _stored(self, failure: Failure, problems: list[str]) -> DistinctFailure:
         result, retry, file = failure.result, failure.retry, None
-        if retry and retry is not self.checked and retry.scenario.may_be(result):
+        if retry and not self.checked and retry.scenario.may_be(result):
             file = retry.source
         elif self.failures is not None and not self.checked:
             try:

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 from dataclasses import replace
 from pathlib import Path
 
@@ -512,6 +513,56 @@ def test_a_short_run_with_unexplained_replies_gets_the_full_load(
     done = search([doubt, doubt if is_real else PASSED, *[PASSED] * 4], *CHECK)
     assert [run.changes.load_s for run in runs.prepared[:3]] == [4.5, None, 4.5]
     assert done.code == (2 if is_real else 0)
+
+
+def shrunk_copy(original, **changed):
+    """Return a run that shrinking has made from this one, with a single other step."""
+    run = RunDirectory(Path(shutil.copytree(original, "runs/shrink-1/small")))
+    Path("runs/shrink-1/shrink.json").write_text(json.dumps({"run": str(original)}))
+    run.write_plan((msgspec.structs.replace(run.read_plan()[0], start_s=0.5),))
+    run.write_result(RunResult.of(run.read_result().as_json() | changed))
+    return run.path
+
+
+@pytest.mark.parametrize(
+    ("of_original", "code", "fix", "words"),
+    [
+        ([PASSED] * 4, 0, "fixed", "The steps of the original run were reached 4 times in 4 runs"),
+        ([PASSED, failed()], 1, "not fixed", "Not fixed: it still fails with the steps of /"),
+        ([{"outcome": "undecided"}] * 4, 2, None, "passed in 0 of the 4 runs"),
+    ],
+)
+def test_the_check_of_a_shrunk_run_also_tries_the_original(
+    search, runs, capsys, of_original, code, fix, words
+):
+    search([failed()], *SEARCH)
+    small = shrunk_copy(Path("runs/latest").resolve())
+    runs.results, runs.prepared = [*[PASSED] * 4, *of_original], []
+    done = caller(capsys)("replay", small, "--search=0.1", "--jobs=1", "--json")
+    assert (done.code, json.loads(done.out)["search"]["fix"]) == (code, fix)
+    assert words in done.out
+    assert [run.plan[0].start_s for run in runs.prepared] == [0.5] * 4 + [1] * len(of_original)
+
+
+@pytest.mark.parametrize("place", ["moved", "deleted"])
+def test_the_original_may_move_with_the_shrunk_run_or_be_gone(search, runs, capsys, place):
+    search([failed()], *SEARCH)
+    original = Path("runs/latest").resolve()
+    shrunk_copy(original)
+    if place == "deleted":
+        shutil.rmtree(original)
+    Path("runs").rename("artifacts")
+    runs.results = [PASSED] * (8 if place == "moved" else 4)
+    done = caller(capsys)("replay", "artifacts/shrink-1/small", "--search=0.1", "--jobs=1")
+    assert (done.code, runs.results) == (0, [])
+    assert ("the original run were not tried" in done.out) == (place == "deleted")
+
+
+def test_the_fix_of_another_failure_that_shrinking_met_owes_the_original_nothing(search, runs):
+    search([failed()], *SEARCH)
+    other = shrunk_copy(Path("runs/latest").resolve(), **failed("b"))
+    assert search([PASSED] * 5, "replay", other).code == 0
+    assert {run.plan[0].start_s for run in runs.prepared} == {0.5}
 
 
 def store_shell(variables):
