@@ -5,25 +5,21 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from gong.harness.cluster.crash_signs import (
     SANITIZER,
     SIGNS,
     TRACEBACK,
+    Cause,
     Sign,
+    cause_of,
+    ends_thread,
     report_at,
-    shows_crash,
-    shows_dead_thread,
     whole_report,
 )
 from gong.harness.cluster.log_excerpt import WIDTH_MAX, plain_text
 from gong.harness.formatting.plurals import times
-
-type Excuse = Callable[[Path, int, Sign], str | None]
-"""Returns the fault that allowed a server to write a sign at this byte of its log, if any."""
-type Counts = Callable[[Path, int, str], bool]
-"""Returns whether a dead thread or a crash counts, given the offset and the text of its report in this log."""
 
 OF_COMMANDS: Final = ".commands.log"
 """The ending of the logs of test commands. A command may print errors that it has handled."""
@@ -57,6 +53,8 @@ class LogFinding:
     """Whether the lines show that a thread has died, and nothing excuses that."""
     is_crash: bool = False
     """The same for another defect, such as a failed assertion."""
+    is_doubtful: bool = False
+    """Whether a thread has died of an error that a fault may or may not explain."""
 
     @property
     def exception(self) -> str:
@@ -72,68 +70,98 @@ class LogFinding:
         return "\n    ".join((f"{place}:", *self.quote))
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Circumstances:
+    """What the faults of a run say about the report at some byte of a log. By default, there are none."""
+
+    excuse: Callable[[Path, int], str | None] = lambda *_: None
+    """Returns the fault that allowed the server to crash, if any."""
+    earlier_fault: Callable[[Path, int], str | None] = lambda *_: None
+    """Returns a fault whose errors may have spread to the server, if any."""
+    counts: Callable[[Path, int, str], bool] = lambda *_: True
+    """Returns whether a dead thread or a crash counts, given also the text of its report."""
+
+
+class _Reading(NamedTuple):
+    """The fields of a `LogFinding` that say how serious a report is."""
+
+    during: str | None = None
+    is_dead_thread: bool = False
+    is_crash: bool = False
+    is_doubtful: bool = False
+
+
 def scan_logs(
     directory: Path,
     patterns: Sequence[str] = (),
-    excuse: Excuse | None = None,
-    counts: Counts = lambda *_: True,
+    circumstances: Circumstances | None = None,
     *,
     apart: Sequence[str] = (),
 ) -> list[LogFinding]:
-    """Return what the files `*.log` show. `excuse` does not apply to the adapter's `patterns`.
+    """Return what the files `*.log` show. No fault excuses the adapter's `patterns`.
 
     Lines belong to one finding only if they match the same of the regular expressions in `apart`.
     """
     compiled = [re.compile(pattern) for pattern in patterns]
+    circumstances = circumstances or Circumstances()
     found: dict[object, LogFinding] = {}
     for log in sorted(filter(Path.is_file, directory.glob("*.log"))):
         reported_until, reports = 0, Counter[Sign]()
         for number, offset, match in _matches(log, compiled):
-            during, quote, report = None, [], []
-            is_dead = is_crash = False
+            reading, quote, report = _Reading(), [], []
             if isinstance(match, Sign):
                 if match.what == TRACEBACK and number <= reported_until:
                     continue
-                what, during = match.what, None if excuse is None else excuse(log, offset, match)
                 reports[match] += 1
-                if what != TRACEBACK and reports[match] <= _REPORTS_MAX:
+                if match.may_be_defect and reports[match] <= _REPORTS_MAX:
                     lines, index = _lines_around(log, offset)
                     whole = whole_report(lines, index)
                     reported_until = number + whole[-1] - index
                     report = lines[whole.start : whole.stop]
-                    # A sanitizer reports leaks while its server stops.
-                    if during is None and (
-                        what == SANITIZER or counts(log, offset, "\n".join(report))
-                    ):
-                        is_dead, is_crash = (
-                            shows_dead_thread(match, report),
-                            shows_crash(match, report),
-                        )
+                what, reading = match.what, _read(match, report, log, offset, circumstances)
             else:
                 what, quote = f'"{match.re.pattern}"', [_matching_part(match)]
             text = "\n".join(quote or report)
             matches = tuple(bool(re.search(each, text)) for each in apart)
-            if (key := (log, what, during, is_dead, is_crash, matches)) not in found:
+            if (key := (log, what, reading, matches)) not in found:
                 found[key] = LogFinding(
                     log=log.name,
                     what=what,
                     fails=not isinstance(match, Sign),
                     pattern="" if isinstance(match, Sign) else match.re.pattern,
-                    during=during,
                     line=number,
                     quote=quote or _quote(log, offset),
-                    is_dead_thread=is_dead,
-                    is_crash=is_crash,
+                    **reading._asdict(),
                 )
             found[key].count += 1
     return list(found.values())
+
+
+def _read(
+    sign: Sign, report: Sequence[str], log: Path, offset: int, circumstances: Circumstances
+) -> _Reading:
+    """Judge one report, which is empty if it was only counted."""
+    if excuse := circumstances.excuse(log, offset):
+        return _Reading(excuse)
+    if sign.what == SANITIZER:  # it reports leaks while its server stops
+        return _Reading(is_crash=True)
+    fault = circumstances.earlier_fault(log, offset)
+    is_defect = report and (sign.is_crash or ends_thread(sign, report))
+    if not (is_defect and circumstances.counts(log, offset, "\n".join(report))):
+        return _Reading(fault)
+    cause = cause_of(sign, report)
+    if cause is Cause.CONNECTION:
+        return _Reading(fault)
+    if cause is Cause.IN_HANDLER or (cause is Cause.UNKNOWN and fault):
+        return _Reading(is_doubtful=True)
+    return _Reading(is_dead_thread=not sign.is_crash, is_crash=sign.is_crash)
 
 
 def _matches(
     log: Path, patterns: Sequence[re.Pattern[str]]
 ) -> Iterator[tuple[int, int, re.Match[str] | Sign]]:
     """Yield the number and the offset of each line that matches a pattern or has a sign."""
-    first = 1
+    first, previous = 1, ""
     with log.open("rb") as file:
         while block := file.read(_BLOCK_BYTES) + file.readline(_BLOCK_BYTES):
             offset = file.tell() - len(block)
@@ -143,8 +171,9 @@ def _matches(
                 line = plain_text(raw)
                 if match := next(filter(None, (each.search(line) for each in patterns)), None):
                     yield number, offset, match
-                elif sign := next((sign for sign in signs if sign.is_in(line)), None):
+                elif sign := next((sign for sign in signs if sign.is_in(line, previous)), None):
                     yield number, offset, sign
+                previous = line
                 offset += len(raw) + 1
             first += block.count(b"\n")
 

@@ -159,6 +159,8 @@ class Kind(StrEnum):
     """An assertion in a server or a client does not hold."""
     DEAD_THREAD = "dead thread", _RUN | Column.IN_LOGS, "The exception, or the place of the panic"
     """A log shows that a thread has died."""
+    UNEXPLAINED_ERROR = "unexplained error", _RUN | Column.IN_LOGS, "The exception"
+    """A thread has died of an error that may be a bug, or an effect of a fault."""
     LOG_PATTERN = "log pattern", _RUN | Column.IN_LOGS, "The pattern"
     """A log matches a pattern that the test forbids."""
     SANITIZER = "sanitizer report", _RUN | Column.IN_LOGS, "The kind of error, if the log shows it"

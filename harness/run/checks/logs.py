@@ -3,12 +3,13 @@
 import re
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from math import inf
 from pathlib import Path
 
 from gong.findings import Finding, Kind, Level
-from gong.harness.cluster.crash_signs import SANITIZER, TRACEBACK, Sign
-from gong.harness.cluster.log_findings import OF_COMMANDS, LogFinding, scan_logs
+from gong.harness.cluster.crash_signs import SANITIZER, TRACEBACK
+from gong.harness.cluster.log_findings import OF_COMMANDS, Circumstances, LogFinding, scan_logs
 from gong.harness.cluster.roles import MIGRATE
 from gong.harness.files.log_times import read_arrivals
 from gong.harness.formatting.plurals import times
@@ -47,6 +48,13 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             kind = Kind.DEAD_THREAD if found.is_dead_thread else kind
             text = f"{kind}: {found}"
             yield Finding(Level.FAILURE, text, kind=kind, subject=found.exception, quotes=quotes)
+        elif found.is_doubtful:
+            text = (
+                f"a thread died of an error that may be a bug, or an effect of a fault: {found}\n"
+                "    If the program expects that error, let it catch it."
+            )
+            kind, subject = Kind.UNEXPLAINED_ERROR, found.exception
+            yield Finding(Level.SUSPECT, text, kind=kind, subject=subject, quotes=quotes)
         else:  # the server may have handled the error
             text = (
                 f"{found}{_after_first_fault(found, logged) if run.topology.errors_spread else ''}"
@@ -103,6 +111,7 @@ def log_findings(
 
     A dead thread or a crash does not count if its report matches a pattern in `known`, or if gong was stopping its server.
     If `errors_spread`, a fault may cause errors in any node and much later, but none before it.
+    It then excuses no bug, and leaves a thread that died of an unknown error in doubt.
     """
     accepted = patterns_in(known)
     excusing = [fault for fault in faults if fault.excuses_crashes and fault.has_effect]
@@ -123,10 +132,8 @@ def log_findings(
                 return fault.name
         return None
 
-    def excuse(log: Path, offset: int, sign: Sign) -> str | None:
-        if first and sign.what != SANITIZER and time_of(log, offset) >= first.start:
-            return first.name
-        return active(excusing, log, offset)
+    def earlier_fault(log: Path, offset: int) -> str | None:
+        return first.name if first and time_of(log, offset) >= first.start else None
 
     def counts(log: Path, offset: int, report: str) -> bool:
         is_stopping = offset >= (final_sizes or {}).get(log.name, inf)
@@ -134,4 +141,7 @@ def log_findings(
         return not (is_stopping or active(stopping, log, offset) or is_known)
 
     apart = [each.pattern for each in declarations_in(known) if each.pattern]
-    return scan_logs(logs, patterns, excuse, counts, apart=apart)
+    circumstances = Circumstances(
+        excuse=partial(active, excusing), earlier_fault=earlier_fault, counts=counts
+    )
+    return scan_logs(logs, patterns, circumstances, apart=apart)

@@ -1,10 +1,12 @@
 """Signs of crashes and forbidden patterns in the logs of servers."""
 
+from textwrap import indent
+
 import pytest
 
 from gong.harness.cluster import log_findings
 from gong.harness.cluster.log_excerpt import excerpt
-from gong.harness.cluster.log_findings import scan_logs
+from gong.harness.cluster.log_findings import Circumstances, scan_logs
 
 CRASHES = {
     "go": "panic: CAUSE\n\ngoroutine 1 [running]:\nmain.main()",
@@ -75,6 +77,11 @@ def traceback(message):
 
 THREAD = "Exception in thread Thread-1 (run):\n"
 CHAIN = "\nDuring handling of the above exception, another exception occurred:\n\n"
+FROM = "\nThe above exception was the direct cause of the following exception:\n\n"
+REFUSED = traceback("ConnectionRefusedError: [Errno 111] Connection refused")
+IN_CHILD = '  File "/usr/lib/python3/multiprocessing/process.py", line 320, in _bootstrap\n'
+JAVA = 'Exception in thread "ConnectionError-1" {}\n\tat A.onTimeoutError(A.java:2)'
+NODE = "{}\n    at f (a.js:1:1){}\n\nNode.js v26.1.0"
 GO = "panic: CAUSE\n\ngoroutine 18 [running]:\n"
 TASK = "ERROR:asyncio:Task exception was never retrieved\nfuture: <Task finished>\n"
 DEAD = {
@@ -83,6 +90,17 @@ DEAD = {
     "python among other lines": THREAD + traceback("INFO: sent\nn1 sent 7\nKeyError: CAUSE"),
     "python _thread": "Exception ignored in thread started by: <f>\n" + traceback("Stop: CAUSE"),
     "python child": "Process Process-1:\n" + traceback("Stop: CAUSE"),
+    "python named child": "Process mailer:\n"
+    + traceback("Stop: CAUSE").replace("last):\n", f"last):\n{IN_CHILD}"),
+    "python handler": THREAD + REFUSED + CHAIN + traceback("NameError: CAUSE"),
+    "python handler of a long message": THREAD
+    + traceback("db.Error: server closed the connection\n\tThis probably\n\tmeans that")
+    + CHAIN
+    + traceback("NameError: CAUSE"),
+    "python words": THREAD + traceback("AttributeError: 'TimeoutError' has no CAUSE"),
+    "python name": "Exception in thread Thread-1 (onConnectionReset):\n" + traceback("Stop: CAUSE"),
+    "java name": JAVA.format("a.Stop: CAUSE"),
+    "go function": GO + "main.onConnectionError()\n\t/a.go:3 +0x27",
     "asyncio": TASK + traceback("IndexError: CAUSE"),
     "go": GO + "main.main.func2()\n\t/a.go:3 +0x27",
     "node worker": "TypeError: CAUSE\n    at f (a.js:1:1)\n"
@@ -95,7 +113,13 @@ SURVIVED = {
     "python request": TASK + traceback("httpx.ReadError") + CHAIN + traceback("net.NoReply: n3"),
     "python executor": "exception calling callback for <Future>\n" + traceback("Stop"),
     "python connection": THREAD + traceback("ConnectionResetError: [Errno 104]"),
-    "python cause": THREAD + traceback("BrokenPipeError: x") + CHAIN + traceback("Gone: n2"),
+    "python cause": THREAD + traceback("BrokenPipeError: x") + FROM + traceback("Gone: n2"),
+    "python wrapper": THREAD + REFUSED + FROM + traceback("RuntimeError: n2 is down"),
+    "python handled": "Process failed:\n" + traceback("KeyError: 1"),
+    "httpx": THREAD + traceback("httpx.ReadTimeout"),
+    "psycopg": THREAD + traceback("psycopg.OperationalError: the connection is lost"),
+    "go timeout": "panic: dial tcp: i/o timeout\n\ngoroutine 1 [running]:\nmain.main()",
+    "node fetch": NODE.format("TypeError: fetch failed", " {\n  [cause]: Error: ECONNREFUSED\n}"),
     "python killed": THREAD + traceback("").rstrip(),
     "go": GO + "runtime/debug.Stack()\n\t/stack.go:24 +0x65",
     "go http": "http: panic serving 127.0.0.1:5: x\ngoroutine 7 [running]:",
@@ -117,7 +141,46 @@ def test_a_dead_thread_is_reported_once_with_its_cause(tmp_path, runtime):
 @pytest.mark.parametrize("runtime", SURVIVED)
 def test_what_a_correct_server_may_log_is_reported_but_is_not_a_dead_thread(tmp_path, runtime):
     (found,) = scan(tmp_path, f"{SURVIVED[runtime]}\n")
-    assert not found.is_dead_thread
+    assert (found.is_dead_thread, found.is_doubtful) == (False, False)
+
+
+def test_an_unknown_error_in_the_handler_of_a_broken_connection_is_a_doubt(tmp_path):
+    (found,) = scan(tmp_path, THREAD + REFUSED + CHAIN + traceback("Gone: n2"))
+    assert (found.is_dead_thread, found.is_doubtful) == (False, True)
+
+
+def test_a_member_of_a_group_is_judged_by_its_last_exception(tmp_path):
+    member = indent(REFUSED + CHAIN + traceback("NameError: x"), "    | ", lambda _: True)
+    group = "  + Exception Group Traceback (most recent call last):\n  | ExceptionGroup: x\n"
+    assert scan(tmp_path, THREAD + group + member)[0].is_dead_thread
+
+
+@pytest.mark.parametrize(
+    ("report", "expected"),
+    [
+        (THREAD + traceback("KeyError: 'cart'"), "failure"),
+        (TASK + traceback("KeyError: 'cart'"), "failure"),
+        (DEAD["go"], "failure"),
+        (CRASHES["rust"], "failure"),
+        (CRASHES["glibc"], "failure"),
+        (CRASHES["postgres"], "failure"),
+        (SURVIVED["go http"], "failure"),
+        (JAVA.format("java.lang.NullPointerException"), "failure"),
+        (NODE.format("TypeError: a is undefined", ""), "failure"),
+        (THREAD + traceback("urllib.error.HTTPError: HTTP Error 502"), "doubt"),
+        (JAVA.format("a.PaymentException: declined"), "doubt"),
+        (NODE.format("Error: declined", ""), "doubt"),
+        (NODE.format("Error: aborted", " {\n  code: 'ECONNRESET'\n}"), "excused"),
+        (traceback("KeyError: 'handled'"), "excused"),
+        *((SURVIVED[name], "excused") for name in ("httpx", "psycopg", "node fetch", "go timeout")),
+    ],
+)
+def test_a_fault_in_a_stack_excuses_only_what_it_can_cause(tmp_path, report, expected):
+    (tmp_path / "api.log").write_text(f"{report}\n")
+    (found,) = scan_logs(tmp_path, (), Circumstances(earlier_fault=lambda *_: "slow"))
+    flags = {"failure": found.is_dead_thread or found.is_crash, "doubt": found.is_doubtful}
+    flags["excused"] = found.during is not None
+    assert [name for name, is_set in flags.items() if is_set] == [expected]
 
 
 def test_a_harmless_report_does_not_hide_a_dead_thread(tmp_path):

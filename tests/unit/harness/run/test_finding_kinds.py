@@ -59,9 +59,9 @@ def test_what_a_fault_declares_decides_and_not_its_name(tmp_path, name, stops):
 
 
 @pytest.mark.parametrize("died_at", [5, 15, 25])
-def test_no_fault_of_a_stack_excuses_a_thread_that_died_before_it(tmp_path, died_at):
+def test_no_fault_of_a_stack_excuses_a_thread_that_died_of_a_bug(tmp_path, died_at):
     _, counts = with_fault(tmp_path, "slow", {}, died_at=died_at, errors_spread=True)
-    assert counts == (died_at == 5)
+    assert counts
 
 
 @pytest.mark.parametrize("later", [0, 3])
