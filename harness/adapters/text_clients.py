@@ -50,6 +50,7 @@ _ESCAPE: Final = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b]*(?:\a|\x1b\
 """A terminal's control sequence, operating system command or plain escape sequence (ECMA-48)."""
 _UP_TO_PROGRESS: Final = re.compile(rb"\A.*\r(?![\r\n])[^\n]*", re.DOTALL)
 """A progress meter, such as curl's, returns to the start of its line to rewrite it."""
+_ERROR_START: Final = r"(?i)\W*(err|fail|timeout|(not|no)[ _-]?(the |a )?leader)"
 _NO_ERRORS: Final = ("ok", "none", "nil", "null", "success", "0")
 _ADDRESS: Final = re.compile(r"(?:(?<![\w.-])([\w.-]+):|^:?|=:?)(\d{2,5})(?![\w.])")
 """An address in an argument, or a port that stands alone.
@@ -64,8 +65,20 @@ class UnexpectedReply(Exception):
     """The client does not know this reply, so the outcome of the operation is unknown."""
 
 
+def says_error(reply: str, error_start: str = _ERROR_START) -> bool:
+    """Return whether a reply is certainly no success. The names in a JSON object are not its text."""
+    start, brace, rest = reply.partition("{")
+    try:
+        fields = json.loads(brace + rest)
+    except ValueError:
+        return re.match(error_start, reply) is not None
+    errors = (each for name, each in fields.items() if name.lower() in ("err", "error"))
+    has_error = any(each and str(each).lower() not in _NO_ERRORS for each in errors)
+    return has_error or re.match(error_start, start) is not None
+
+
 class _Client(ABC):
-    error_start = r"(?i)\W*(err|fail|timeout|(not|no)[ _-]?(the |a )?leader)"
+    error_start = _ERROR_START
     """A regular expression for the start of a reply that is certainly no success."""
 
     @abstractmethod
@@ -74,14 +87,7 @@ class _Client(ABC):
 
     def is_error(self, reply: str) -> bool:
         """Return whether a reply is certainly no success. The names in a JSON object are not its text."""
-        start, brace, rest = reply.partition("{")
-        try:
-            fields = json.loads(brace + rest)
-        except ValueError:
-            return re.match(self.error_start, reply) is not None
-        errors = (each for name, each in fields.items() if name.lower() in ("err", "error"))
-        has_error = any(each and str(each).lower() not in _NO_ERRORS for each in errors)
-        return has_error or re.match(self.error_start, start) is not None
+        return says_error(reply, self.error_start)
 
     def send_until_accepted(self, request: str | Sequence[object], within_s: float = 20) -> str:
         """Repeat a request, such as one that adds a node, until its reply is no error.

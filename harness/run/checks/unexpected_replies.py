@@ -4,6 +4,7 @@ Such a reply may be a refusal, a corrupt value, or the reply for an absent key. 
 tell them apart, so these findings never fail a run.
 """
 
+import re
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -11,7 +12,7 @@ from math import inf
 from typing import Final
 
 from gong.findings import UNLESS_FAILED, Finding, Kind, Level
-from gong.harness.adapters.text_clients import UnexpectedReply
+from gong.harness.adapters.text_clients import EMPTY_OR_CUT_OFF, UnexpectedReply, says_error
 from gong.harness.run.checks.findings import EndedRun
 from gong.harness.timeline.client_errors import error_groups, pattern
 from gong.harness.timeline.faults import Fault
@@ -24,6 +25,9 @@ _REPLIES_MAX: Final = 5
 _USUAL_SHARE: Final = 0.25
 """A follower gives its usual reply to more reads than this, even if it leads at times. Errors during
 a failover are rarer."""
+_SUCCESS: Final = re.compile(r"(2\d\d|0)( |$)|[$+:*]")
+_REFUSAL: Final = re.compile(r"\d+( |$)|-")
+"""How the clients for HTTP, programs and RESP begin a reply. A line of another protocol has no status."""
 
 
 def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
@@ -55,6 +59,15 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
             f"stale reads\n    {read.node or 'It'} replied {reply!r:.100} (line {read.line}).\n"
             "    If that means an absent key, let ABSENT match it. If it is a refusal, raise "
             "OSError for it in `get`."
+        )
+        yield Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=kind)
+    elif read := _unreadable_value(unchecked, refusals, run.timeline.faults):
+        reply = str(read.error).removeprefix(_PREFIX)
+        text = (
+            "a read got a reply that is no error, but has no value that the client can read, so the "
+            f"value may be corrupt\n    {read.node or 'It'} replied {reply!r:.100} (line "
+            f"{read.line}).\n    If that is a value, let FOUND match it, so that gong checks it. "
+            "If it is a refusal, raise OSError for it in `get`."
         )
         yield Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=kind)
     elif not knows_absent and _is_any_amid_successes(unchecked, operations):
@@ -119,6 +132,30 @@ def _usual_miss(
             if read := next(calm, None):
                 return read
     return None
+
+
+def _unreadable_value(
+    unchecked: Sequence[Operation], refusals: set[tuple[str, str]], faults: Sequence[Fault]
+) -> Operation | None:
+    """Return a read whose reply may have been a success. One is enough, because torn values are rare."""
+    for read in unchecked:
+        reply = str(read.error).removeprefix(_PREFIX)
+        status = _SUCCESS.match(reply)
+        is_error = says_error(reply[status.end() :]) if status else _is_error(reply)
+        if is_error or _form(read) in refusals:
+            continue
+        if (status and reply != EMPTY_OR_CUT_OFF) or not reply.replace("\n", "").isprintable():
+            # A value is most often corrupt just after a crash, but a fault may also cut a reply short.
+            end = read.return_time or read.call_time
+            if not any(read.call_time <= fault.start <= end for fault in faults):
+                return read
+        elif not _is_near(read, faults):
+            return read
+    return None
+
+
+def _is_error(reply: str) -> bool:
+    return _REFUSAL.match(reply) is not None or says_error(reply)
 
 
 def _is_near(read: Operation, faults: Sequence[Fault]) -> bool:
