@@ -1,7 +1,7 @@
 """Record and read the signals that have ended processes of a node, and that gong has not sent.
 
 In virtual time, the supervisor sees the end of every process, and writes to the file that `VARIABLE`
-names. In real time, Linux tells only a process's parent, so gong knows of the main process alone.
+names. In real time, the keeper reports the end of the main process, and `child_crashes` most others.
 """
 
 import time
@@ -16,6 +16,8 @@ _SUFFIX: Final = ".signals"
 CRASHES: Final = frozenset(
     {"SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT", "SIGTRAP", "SIGSYS"}
 )
+_OF_INSTRUCTIONS: Final = ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL")
+"""No master sends these, whereas some end a worker that seems to hang with SIGABRT."""
 
 
 class FatalSignal(NamedTuple):
@@ -24,8 +26,9 @@ class FatalSignal(NamedTuple):
     node: str
     time: int
     number: int
-    is_own: bool
-    """Whether the process has caused the signal itself. Otherwise another of its node has sent it."""
+    is_own: bool | None
+    """Whether the process has caused the signal itself, or another of its node has sent it. In real
+    time, that may be unknown."""
     program: str
 
     @property
@@ -42,8 +45,18 @@ def file_for(log: Path) -> Path:
 def record_crash(log: Path, status: int | None, program: str) -> None:
     """Record the exit status of a main process in real time, if it is that of a crash."""
     if status is not None and _name_of(-status) in CRASHES:
-        with file_for(log).open("a") as file:
-            file.write(f"{time.monotonic_ns()} {-status} itself {program}\n")
+        _record(log, -status, "itself", program)
+
+
+def record_crash_of_child(log: Path, number: int, program: str) -> None:
+    """Record the signal that has ended another process in real time, if it is that of a crash."""
+    if (name := _name_of(number)) in CRASHES:
+        _record(log, number, "itself" if name in _OF_INSTRUCTIONS else "unknown", program)
+
+
+def _record(log: Path, number: int, sender: str, program: str) -> None:
+    with file_for(log).open("a") as file:
+        file.write(f"{time.monotonic_ns()} {number} {sender} {program}\n")
 
 
 def read_fatal_signals(logs: Path) -> Iterator[FatalSignal]:
@@ -52,7 +65,8 @@ def read_fatal_signals(logs: Path) -> Iterator[FatalSignal]:
         *lines, _unfinished = path.read_text(errors="replace").split("\n")
         for line in lines:
             at, number, sender, program = line.split(" ", 3)
-            yield FatalSignal(path.stem, int(at), int(number), sender == "itself", program)
+            is_own = None if sender == "unknown" else sender == "itself"
+            yield FatalSignal(path.stem, int(at), int(number), is_own, program)
 
 
 def _name_of(number: int) -> str:

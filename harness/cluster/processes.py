@@ -18,6 +18,7 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.assertions import VARIABLE
+from gong.harness.cluster.child_crashes import ChildWatcher, keeps_exit_status
 from gong.harness.cluster.clocks.offsets import Clock
 from gong.harness.cluster.fatal_signals import CRASHES
 from gong.harness.cluster.lifetimes import Lifetimes, OwnExit
@@ -89,6 +90,7 @@ class Supervisor(ABC):
         self._members = members
         self._start_timeout_s = start_timeout_s
         self._launching = trio.Lock()
+        self._children = ChildWatcher(self._keepers)
         self.unexpected_ends: list[str] = []
         """Descriptions of servers that exited without being told to."""
         self.forced_stops: dict[str, str] = {}
@@ -151,6 +153,8 @@ class Supervisor(ABC):
         self.launches.append((member.name, time.monotonic_ns()))
         if not member.has_finished:
             await member.server.launch(is_first=not member.was_launched)
+            if isinstance(member.server, LocalServer) and not is_supervised():
+                self._children.start()
         member.is_up = member.was_launched = True
         member.restarts_left = member.restarts_max
         member.lifetimes.launched = time.monotonic_ns()
@@ -279,8 +283,15 @@ class Supervisor(ABC):
 
     def with_unwatched_processes(self) -> list[str]:
         """Return the nodes that have further processes, whose crashes only their parents would see."""
-        members = () if is_supervised() else dict.fromkeys(self._members.values())
+        if is_supervised() or (keeps_exit_status() and not self._children.has_gaps):
+            return []
+        members = dict.fromkeys(self._members.values())
         return [each.name for each in members if each.is_up and len(each.server.processes()) > 1]
+
+    def _keepers(self) -> dict[int, Path]:
+        servers = [each.server for each in [*self._members.values()]]
+        local = (each for each in servers if isinstance(each, LocalServer))
+        return {process: log for each in local for process, log in each.keepers().items()}
 
     def lifetimes_of(self, node: int) -> Lifetimes:
         """Return how long the node's processes have run so far."""
@@ -433,7 +444,10 @@ class Supervisor(ABC):
     async def stop(self) -> None:
         """End the servers that gong started, and undo the faults on those that it did not."""
         self.check_alive()
-        await self._close(self._members)
+        try:
+            await self._close(self._members)
+        finally:
+            self._children.stop()
 
     async def _close(self, nodes: Iterable[int]) -> None:
         async with trio.open_nursery() as closing:

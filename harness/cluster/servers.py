@@ -383,6 +383,11 @@ class LocalServer:
         """Return the process IDs of the server and all its descendants."""
         return () if self._keeper is None else tuple(keeper.children_of({self._keeper.pid}))
 
+    def keepers(self) -> dict[int, Path]:
+        """Return the log for the process ID of each keeper that may still run. Any thread may ask."""
+        started = filter(None, (self._keeper, *self._of_orphans))
+        return {each.pid: self._log for each in started}
+
     def last_words(self) -> str:
         """Return the relevant lines of the log."""
         return excerpt(self._log, self._logged_before)

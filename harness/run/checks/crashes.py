@@ -24,9 +24,9 @@ def check_crashes(run: EndedRun) -> Iterator[Finding]:
     if nodes := run.observed.ends.with_unwatched_processes:
         yield Finding(
             Level.NOTE,
-            "In real time, gong sees only how the main process of a node ends. A crash of another "
-            f"process of {', '.join(nodes)} shows only if a log mentions it. In virtual time, gong "
-            "sees every process.",
+            f"A crash of a child process of {', '.join(nodes)} may show only if a log mentions it. "
+            "In real time, gong needs Linux 6.15 to see such crashes, and watches a limited number "
+            "of processes. In virtual time, it sees every process.",
             ["passed"],
             kind=Kind.COVERAGE,
             untested="crashes of child processes",
@@ -72,9 +72,12 @@ def _is_known_exit(signal: FatalSignal, run: EndedRun) -> bool:
 
 def _level_of(signal: FatalSignal, run: EndedRun) -> Level:
     """A master may end its workers, and a pipeline ends with SIGPIPE. Those signals get a note."""
-    is_excused = any(f.excuses_crash(signal.node, signal.time) for f in run.timeline.faults)
     is_crash = signal.is_own and signal.name in CRASHES
-    return Level.FAILURE if is_crash and not is_excused else Level.NOTE
+    return Level.FAILURE if is_crash and not _is_excused(signal, run) else Level.NOTE
+
+
+def _is_excused(signal: FatalSignal, run: EndedRun) -> bool:
+    return any(fault.excuses_crash(signal.node, signal.time) for fault in run.timeline.faults)
 
 
 def _finding(group: Sequence[FatalSignal], level: Level, run: EndedRun) -> Finding:
@@ -83,9 +86,15 @@ def _finding(group: Sequence[FatalSignal], level: Level, run: EndedRun) -> Findi
     text = f"process {first.program} of {first.node} died of {first.name}{count} "
     text += _when(first.time, run)
     if level is Level.NOTE:
+        if first.is_own is None and not all(_is_excused(each, run) for each in group):
+            text += (
+                "; only a run in virtual time shows whether another process has sent that signal"
+            )
+            return Finding(level, f"The {text}.", kind=Kind.HINT)
         why = ", while its disk was failing" if first.name in CRASHES else ""
-        text = f"The {text}{why if first.is_own else '; another process had sent that signal'}."
-        return Finding(level, text, kind=Kind.COVERAGE)
+        if first.is_own is False:
+            why = "; another process had sent that signal"
+        return Finding(level, f"The {text}{why}.", kind=Kind.COVERAGE)
     words = excerpt(run.directory.path / "logs" / f"{first.node}.log")
     text = f"crash: the {text}{quoting(words)}"
     return Finding(level, text, kind=Kind.CRASH, subject=first.name, time=first.time)

@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from gong.harness.cluster.child_crashes import keeps_exit_status
 from gong.harness.virtual.supervisor import why_not
 from tests.support.harness.disks import need_disks
 from tests.support.harness.fixes import mark_as_reliable
@@ -39,6 +40,9 @@ if HOW == "crash-at-start":
     os.waitpid(in_worker(crash), 0)
 if HOW == "abort-at-start":
     os.waitpid(in_worker(os.abort), 0)
+if HOW == "crash-later":
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # so the kernel reaps the worker at once
+    in_worker(lambda: (time.sleep(1), crash()))
 if HOW == "crash-at-stop":
     signal.signal(signal.SIGTERM, crash)
 if HOW == "raises-again":
@@ -165,9 +169,16 @@ def test_only_a_kill_that_gong_has_not_sent_gets_a_note(run, how, notes):
     assert any(" died of " in each for each in result["notes"]) == notes
 
 
-def test_a_pass_in_real_time_says_that_it_cannot_see_child_processes(run):
+@pytest.mark.skipif(not keeps_exit_status(), reason="it needs Linux 6.15")
+def test_a_crash_of_a_child_process_fails_a_run_in_real_time(run):
+    assert found(run("crash-later", "--faults=none"), "failure") == [("crash", "SIGSEGV")]
+
+
+def test_a_pass_in_real_time_says_if_it_cannot_see_child_processes(run):
     result = run("idle-worker", "--faults=none")
-    assert "crashes of child processes" in [each.get("untested") for each in result["findings"]]
+    untested = [each.get("untested") for each in result["findings"]]
+    assert result["outcome"] == "passed"
+    assert ("crashes of child processes" in untested) != keeps_exit_status()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can change its user")

@@ -533,7 +533,7 @@ def shrunk_copy(original, **changed):
     ],
 )
 def test_the_check_of_a_shrunk_run_also_tries_the_original(
-    search, runs, capsys, of_original, code, fix, words
+    search, runs, capsys, *, of_original, code, fix, words
 ):
     search([failed()], *SEARCH)
     small = shrunk_copy(Path("runs/latest").resolve())
