@@ -99,6 +99,8 @@ def _row(report: FileReport) -> StoredVerdict:
     findings = list(_findings(result))
     if report.code is ExitCode.VALID:
         findings.insert(0, result["consistency"])
+    elif run := result.get("run"):
+        findings.insert(0, run["reason"].partition("\n")[0])
     model = result.get("model") or ""
     return StoredVerdict(
         run=Path(_run_name(result["file"])),
