@@ -38,8 +38,7 @@ class Declared:
     def concluded(self, case: Case, verdict: Verdict) -> Verdict:
         """Return the verdict whose `outcome` counts. The case has the history that was decided."""
         if isinstance(verdict, Undecided):
-            _, known = self.sorted_out([Finding.doubt(verdict.doubt, verdict.reason)])
-            return replace(verdict, known_failures=known) if known else verdict
+            return self._of_undecided(verdict)
         violations: list[KnownFailure] = []
         is_failed = isinstance(verdict, NotLinearizable | Invalid)
         if isinstance(verdict, NotLinearizable | Invalid) and self.declarations:
@@ -59,6 +58,13 @@ class Declared:
             doubt=Kind(remaining[0].kind),
             known_failures=known,
         )
+
+    def _of_undecided(self, verdict: Undecided) -> Undecided:
+        """Accept the reason, or name it as a doubt. A limit and an empty history need no such advice."""
+        remaining, known = self.sorted_out([Finding.doubt(verdict.doubt, verdict.reason)])
+        if known or verdict.doubt in (Kind.NOT_CHECKED, Kind.NO_RESULT):
+            return replace(verdict, known_failures=known)
+        return replace(verdict, reason=self.reason(remaining), doubts=remaining, formal=verdict)
 
     def sorted_out(
         self, doubts: Iterable[Finding]

@@ -1,5 +1,6 @@
 """Load a history within the limits, call `gong.check`, and collect what `gong check` reports."""
 
+import dataclasses
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import nullcontext
 from functools import partial
@@ -67,9 +68,10 @@ class Checked(NamedTuple):
         result = self.result
         if self.specification is None:
             return f"undecided: {result['reason']}"
-        words = in_words(
-            self.verdict, result["consistency"], result["seconds"], self.history.operations
-        )
+        verdict, names = self.verdict, [each["name"] for each in result["doubts"]]
+        if isinstance(verdict, Undecided) and verdict.doubt in names:  # it is its own doubt
+            verdict, names = dataclasses.replace(verdict, reason=result["reason"]), []
+        words = in_words(verdict, result["consistency"], result["seconds"], self.history.operations)
         others = (
             f"Also checked: {name} {OUTCOMES[is_valid]}."
             for name, is_valid in result.get("guarantees", {}).items()
@@ -82,9 +84,8 @@ class Checked(NamedTuple):
             else ()
         )
         first, *rest = words.split("\n  ")
-        if result["doubts"]:
-            kind = Kind(result["doubts"][0]["name"])
-            doubted_verdict = Undecided(result["reason"], self.verdict.statistics, doubt=kind)
+        if names:
+            doubted_verdict = Undecided(result["reason"], verdict.statistics, doubt=Kind(names[0]))
             first = in_words(doubted_verdict, result["consistency"], result["seconds"], ())
             negation = {True: "", False: "NOT ", None: "perhaps "}[result["valid"]]
             first += (

@@ -139,8 +139,10 @@ def check_run(
         if by_model is None:
             verdict, doubts = _check_with_model(workload, options, history, checked)
         else:
-            doubts = [*by_model.doubts] if isinstance(by_model, Undecided) else []
             verdict = with_faults(formal_verdict(by_model), history, model_used(workload, history))
+            doubts = []  # `check_history` reports the doubt of a verdict that is itself undecided
+            if isinstance(by_model, Undecided) and not isinstance(verdict, Undecided):
+                doubts = [*by_model.doubts]
             checked.guarantee = history.header.get("consistency") or "linearizable"
         # An invariant may compare the updates with the final state, although they have no results.
         checked.doubts += (d for d in doubts if not (invariants and d.kind is Kind.NO_RESULT))

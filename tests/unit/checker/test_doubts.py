@@ -187,3 +187,48 @@ def test_an_undecided_verdict_is_accepted_only_by_its_own_name(name):
     verdict = gong.check(history, model, known_failure=others, **options)
     assert (verdict.outcome, verdict.doubt) == ("undecided", name.partition(":")[0])
     assert gong.check(history, model, known_failure=name, **options).outcome == "passed"
+
+
+def test_the_command_names_the_doubt_of_an_undecided_verdict_once(capsys, tmp_path):
+    (file := tmp_path / "history.jsonl").write_text(text_of(WRITE, *TIED))
+    command = "check", file, "--model", "register", "--consistency", "sequential"
+    out = caller(capsys)(*command).out
+    assert out.count("within one tick") == out.count('--known-failure "unreliable times"') == 1
+    result = json.loads(caller(capsys)(*command, "--json").out)
+    assert (result["valid"], result["doubts"][0]["name"]) == (None, "unreliable times")
+    assert caller(capsys)(*command, "--known-failure", "unreliable times").code == 0
+    assert caller(capsys)(*command, "--known-failure", "not checked").code == 2
+
+
+class BusyError(Exception):
+    pass
+
+
+class Box:
+    def __init__(self):
+        self.value = None
+
+    def put(self, value):
+        self.value = value
+
+    def get(self):
+        return self.value
+
+
+class RacyBox(Box):
+    def put(self, value):
+        if value == 2:
+            raise BusyError
+        super().put(value)
+
+
+def test_an_exception_that_no_order_explains_is_not_accepted_as_a_limit():
+    recording, model = gong.record(RacyBox(), Box), gong.model_of(Box)
+    recording.object.put(1)
+    recording.object.get()
+    with pytest.raises(BusyError):
+        recording.object.put(2)
+    verdict = gong.check(recording, model, known_failure="not checked")
+    assert (verdict.outcome, verdict.doubt) == ("undecided", "unexplained exception")
+    assert "raised BusyError from put" in verdict.reason
+    assert gong.check(recording, model, known_failure="unexplained exception")

@@ -114,7 +114,8 @@ def test_readings_that_both_fit_and_disagree_need_a_declaration(tmp_path, f, sec
     rows = (f, ["Ann", None], 1), (f, ["Bob", None], second)
     history = gong.load(saved(tmp_path / "h.jsonl", *rows))
     for given in (history, history.operations):
-        assert "--no-keyed" in check(given, CountedTickets()).reason
+        verdict = check(given, CountedTickets())
+        assert (verdict.doubt, "--no-keyed" in verdict.reason) == ("unclear keys", True)
     assert passes(tmp_path, CountedTickets, *rows, keyed=False) == (second == 2)
     assert passes(tmp_path, CountedTickets, *rows, keyed=True) == (second == 1)
 

@@ -96,7 +96,7 @@ def test_a_traced_proof_is_a_violation_only_if_the_verifier_confirms_it(monkeypa
     monkeypatch.setattr(confirmation, "CONFIGURATIONS_MAX", 0)
     verdict = check(orders(["b", 1]), Orders(), shrink=shrink)
     assert isinstance(verdict, Undecided)
-    assert verdict.suspicion.operation == 2
+    assert (verdict.doubt, verdict.suspicion.operation) == ("unconfirmed violation", 2)
     assert "its verifier could not confirm it\nSuspected violation: " in verdict.explanation
 
 

@@ -74,3 +74,17 @@ def test_a_key_or_a_guarantee_that_lacks_operations_does_not_hide_a_limit():
     assert (empty.lacks_operations, limited.lacks_operations) == (True, False)
     assert limited.reason == 'on key "b", there are too many sums'
     assert worst({"causal": empty, "sequential": limited}) == "sequential"
+
+
+@pytest.mark.parametrize("is_checked", [False, True], ids=["by the run", "by a test"])
+def test_the_finding_of_an_undecided_verdict_has_its_kind(tmp_path, is_checked):
+    history = saved(tmp_path / "h.jsonl", [{"f": "add", "value": 1, "output": 5}] * 2)
+    model, observed = gong.find_model("counter"), observed_with()
+    test = gong.Test(workload=gong.Workload(gong.Request("add"), model=model))
+    by_model = gong.check(history, model) if is_checked else None
+    verdict, checked = check_run(test, RunOptions(seed=1), history, observed, by_model)
+    timeline = SimpleNamespace(timings=SimpleNamespace(has=lambda outcome: b"\1"))
+    run = SimpleNamespace(
+        is_violated=False, verdict=verdict, observed=observed, timeline=timeline, checked=checked
+    )
+    assert [each.kind for each in check_history(run)] == ["unchecked result"]
