@@ -33,7 +33,7 @@ PROTOCOLS ?= multipaxos mdl epaxos spaxos object
 # `make test-changed` compares with this commit.
 BASE ?= main
 
-PROCESS_GROUPS := harness store virtual manual browser
+PROCESS_GROUPS := harness store virtual truth manual browser
 SLOW_GROUPS := slow-checker slow-simulator slow-other wheel
 # These tests are rules of lint that read every source file, so `make check` runs them instead of `make test`.
 TIDY := tests/unit/test_tidy.py

@@ -7,7 +7,7 @@
 from tests.support.paths import TESTS
 
 GROUPS = (
-    *("fast", "medium", "harness", "store", "virtual", "manual", "browser"),
+    *("fast", "medium", "harness", "store", "virtual", "truth", "manual", "browser"),
     *("wheel", "slow-checker", "slow-simulator", "slow-other"),
 )
 
@@ -17,6 +17,8 @@ def group_of(file, markers):
     if "browser" in markers or file.startswith("browser/"):
         return "browser"
     if "process" in markers or file.startswith("process/"):
+        if file.startswith("truth/"):
+            return "truth"
         if file.startswith("manual/"):
             return "harness" if file == "manual/test_tutorial.py" else "manual"
         return file.split("/")[1] if file.startswith("process/") else "harness"

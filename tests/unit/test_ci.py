@@ -93,16 +93,17 @@ def test_every_stage_that_is_defined_has_a_place(ci):
     ("path", "stages"),
     [
         ("LICENSE", ""),
-        ("checker/check.py", "slow-checker"),
+        ("checker/check.py", "slow-checker truth"),
         (".ci/free-threaded", "free-threaded slow-other"),
-        ("history/pairing.py", "slow-checker"),
-        ("checker/native/zones/order.cpp", "slow-checker sanitize-checker"),
+        ("history/pairing.py", "slow-checker truth"),
+        ("checker/native/zones/order.cpp", "slow-checker truth sanitize-checker"),
         ("tests/unit/checker/models/test_set.py", "slow-checker"),
         ("tests/property/node/test_digests.py", "slow-other"),
         ("tests/process/store/test_tls.py", "store"),
         ("node/core/log.py", "store simulate slow-simulator slow-other"),
         ("tests/simulation/test_mutants.py", "slow-simulator"),
-        ("harness/report/static/charts.js", "harness browser virtual slow-other"),
+        ("harness/report/static/charts.js", "harness browser virtual truth slow-other"),
+        ("tests/truth/runs.py", "truth"),
         ("README.md", "docs manual"),
     ],
 )
@@ -152,10 +153,10 @@ def test_a_late_run_leaves_out_stages_and_names_them_but_tests_the_checker(ci, c
         return set(re.findall(r"(?m)^=== (\S+)$", done.stdout))
 
     commit("checker/check.py", "tests/browser/test_page.py")
-    assert ran(ci(minute=40)) == {*EVERY_COMMIT, "slow-checker", "browser"}
+    assert ran(ci(minute=40)) == {*EVERY_COMMIT, "slow-checker", "truth", "browser"}
     late = ci(minute=80)
     assert (late.returncode, ran(late)) == (0, {*EVERY_COMMIT, "slow-checker"})
-    assert "their paths have changed: browser\n" in late.stdout
+    assert re.search("their paths have changed: (truth browser|browser truth)\n", late.stdout)
     assert ran(ci("browser", minute=80)) == {"browser"}
 
 
