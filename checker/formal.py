@@ -72,10 +72,12 @@ def case_of(
     if not isinstance(initial, Initial):
         model = model.with_initial(initial)
     history = with_keys_for(history, model)
-    header = getattr(history, "header", {})
+    consistency = model.guarantee(consistency)
+    # The facts that a header declares concern only linearizability.
+    header = getattr(history, "header", {}) if consistency == "linearizable" else {}
     facts = Assumptions.declared(header, trust_stamps=trust_stamps, effect_within_s=effect_within_s)
     options = Options(
-        engine=engine, consistency=model.guarantee(consistency), shrink=shrink,
+        engine=engine, consistency=consistency, shrink=shrink,
         partitioned=partitioned, executor=executor,
         proposed=None if proposed is None else indices_of(proposed), assumptions=facts,
     )  # fmt: skip

@@ -270,3 +270,12 @@ def test_a_certificate_holds_only_under_its_own_assumptions():
     assert "wrong kind of evidence" in flaw(violation).reason
     assert flaw(passed, effect_within_s=5) is None
     assert "after its deadline" in flaw(passed, effect_within_s=2).reason
+
+
+@pytest.mark.parametrize("consistency", ["sequential", "causal"])
+def test_the_facts_of_a_header_do_not_keep_another_guarantee_from_being_checked(consistency):
+    operations = operation(0, 1, "write", 1, stamp=2), operation(2, 3, "read", None, 1, stamp=1)
+    header = Assumptions(trust_stamps=True, effect_within_s=1).header
+    history = History(operations=history_of(*operations), header=header)
+    assert check(history, REGISTER).outcome == "failed"
+    assert check(history, REGISTER, consistency=consistency).outcome == "passed"
