@@ -154,7 +154,8 @@ def _check_otherwise(shell, name, options, first, random):
     )
     ways = ["text", "text", "report", "stats", "convert", "known", "deadline"]
     ways += ["certificate", "certificate"] if has_proof else []
-    ways += ["engine", "weaker"] if first.json.get("consistency") == "linearizable" else []
+    if first.json.get("consistency") == "linearizable":
+        ways += ["engine"] if any("stamps" in each for each in options) else ["engine", "weaker"]
     match random.choice(ways):
         case "text":
             other = shell.gong("check", file, *options, *random.choice(((), ("--verbose",))))
@@ -168,13 +169,7 @@ def _check_otherwise(shell, name, options, first, random):
             named = named if to == "jepsen-edn" else []  # it has no header
             other = shell.gong("check", f"{name}.converted", *named, *options)
         case "weaker":
-            other = shell.gong(
-                "check",
-                file,
-                *options[:1],
-                *(o for o in options if "stamps" in o),
-                "--consistency=sequential,linearizable",
-            )
+            other = shell.gong("check", file, CHECK_LIMIT, "--consistency=sequential,linearizable")
         case "deadline":
             other = shell.gong("check", file, *options, "--effect-within=1", "--html=deadline.html")
             is_better = (first.status, other.status) == (FAILED, PASSED)

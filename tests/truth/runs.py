@@ -66,6 +66,8 @@ def draw_run(random: Random):
     options["time-limit"] = random.choice((4, 6, 8, 12))
     options["clients"] = random.choice((1, 2, 3, 5, 8, 12))
     options["rate"] = random.choice((15, 30, 30, 60, 100))
+    if run.workload.startswith("txn-"):  # a pass needs transactions that overlap
+        options |= {"clients": 8, "rate": 200, "time-limit": 4}
     optional = {"fail-fast": None, "verbose": None, "fault-interval": random.choice((1, 2, 3))}
     optional |= {"vary": None, "disk-model": "posix", "max-unavailable": 1000}
     optional[random.choice(("overlap", "no-overlap"))] = None
@@ -85,7 +87,7 @@ def draw_run(random: Random):
 def _faults(random, kinds, *sets):
     if random.random() < 0.3:
         return random.choice(("none", *sets))
-    return ",".join(random.sample(kinds, random.choice((1, 1, 2, 3))))
+    return ",".join(random.sample(kinds, random.choice((1, 1, 1, 2, 3))))
 
 
 def _small(random):

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.process
 
 SAMPLE = {
     "small kv healthy": "passed",
-    "small txn-list-append healthy": "passed",
+    "small fifo-queue healthy": "passed",
     "small set drops": "failed",
     "small register lags": "failed",
     "small append-list forgets": "failed",
