@@ -21,6 +21,7 @@ from tests.support.system_calls import pidfd_open
 CPU_LIMIT_S = 200
 """A command that needs more counts as one that never ends. Real time would depend on the machine."""
 STATUSES = {"passed": 0, "failed": 1, "undecided": 2}
+PASSED, FAILED, UNDECIDED = STATUSES.values()
 REFUSED = 254
 IN_NEW_PROCESSES = ("run", "judge")
 """These load the code of a test. The other commands run in a fork of this process."""

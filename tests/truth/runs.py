@@ -45,6 +45,10 @@ class Run:
             words += (f"--{name}" if each is None else f"--{name}={each}" for each in listed)
         return words
 
+    @property
+    def has_stamps(self):
+        return self.system != "gong" and "linearizable" in guarantees(self.workload)
+
     def __str__(self):
         system = "small" if self.system == SMALL else self.system
         return f"{system} {self.workload} {self.flaw or 'healthy'}"
@@ -78,8 +82,7 @@ def draw_run(random: Random):
     options |= {name: value for name, value in optional.items() if random.random() < 0.2}
     if run.flaw and run.workload in REGISTERS and random.random() < 0.3:
         options["known-failure"] = "stale read"
-    is_plain = "consistency" not in options and "linearizable" in guarantees(run.workload)
-    if is_plain and run.system != "gong" and random.random() < 0.2:
+    if run.has_stamps and "consistency" not in options and random.random() < 0.2:
         options["trust-stamps"] = None
     return run
 
