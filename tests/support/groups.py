@@ -17,11 +17,10 @@ def group_of(file, markers):
     if "browser" in markers or file.startswith("browser/"):
         return "browser"
     if "process" in markers or file.startswith("process/"):
-        if file.startswith("truth/"):
-            return "truth"
         if file.startswith("manual/"):
             return "harness" if file == "manual/test_tutorial.py" else "manual"
-        return file.split("/")[1] if file.startswith("process/") else "harness"
+        folder, _, rest = file.partition("/")
+        return {"process": rest.partition("/")[0], "truth": "truth"}.get(folder, "harness")
     if "slow" not in markers:
         return "medium" if "medium" in markers else "fast"
     if file == "packaging/test_wheel.py":
