@@ -274,7 +274,8 @@ class Model(ABC):
     def parse_initial(self, value: Value) -> State:
         """Convert the JSON value of `--initial` to a state.
 
-        By default a list becomes a tuple or a frozenset, whichever `initial` has in its place.
+        By default a list becomes a tuple or a frozenset, whichever `initial` has in its place, and
+        an object becomes a frozendict.
         """
         try:
             return state_like(self.initial, value)

@@ -71,7 +71,9 @@ class Locality:
             return locality.keys_of(self._model, self._actions)
         # The items of a tuple that starts with some are fields, and not pairs.
         initial = self._model.initial
-        is_collection = type(initial) is frozenset or (type(initial) is tuple and not initial)
+        is_collection = type(initial) in (frozenset, frozendict) or (
+            type(initial) is tuple and not initial
+        )
         if not is_collection or self._families is None:
             return None
         from gong.checker.models.source.keys import keys_of

@@ -4,6 +4,7 @@ The model's own initial state is the only evidence of how it represents states. 
 type would equal no result, and cause a false violation, so a value that does not fit is refused.
 """
 
+import re
 from collections.abc import Hashable
 from typing import Final
 
@@ -34,7 +35,33 @@ def state_like(example: object, value: Value) -> Hashable:
         return value  # type: ignore[no-any-return]  # scalars are hashable
     if isinstance(value, Hashable) and (example is None or type(value) is type(example)):
         return value  # a caller in Python has passed the state itself
+    if isinstance(value, dict) and type(example) is frozendict:
+        return _mapping_like(example, value)
     raise UnknownFormError
+
+
+def _mapping_like(example: frozendict[Hashable, object], given: dict[Value, Value]) -> Hashable:
+    values = list(example.values())
+    found = {}
+    for name, value in given.items():
+        key = _key_like(example, name)
+        if key not in example and len(set(map(type, values))) > 1:
+            raise UnknownFormError  # a record without this field
+        found[key] = state_like(example.get(key, values[0] if values else _ANY), value)
+    return frozendict(found)
+
+
+def _key_like(example: frozendict[Hashable, object], name: Value) -> Hashable:
+    """The names in a JSON object are strings, so only the example can say whether "1" stands for 1."""
+    kinds = set(map(type, example))
+    if not isinstance(name, str) or kinds == {str} or name in example:
+        return name  # type: ignore[no-any-return]  # it is the key of a dictionary
+    is_numeral = re.fullmatch(r"0|-?[1-9][0-9]{0,30}", name) is not None
+    if is_numeral and kinds == {int}:
+        return int(name)
+    if is_numeral or kinds:
+        raise UnknownFormError
+    return name
 
 
 def _collection_like(example: object, items: list[Value]) -> Hashable:

@@ -9,7 +9,14 @@ from typing import Any, Final, Protocol
 from gong.checker.models.source import terms
 from gong.checker.models.source.constructs import may_call, unlisted_value
 from gong.checker.models.source.plain_data import is_concrete, is_record
-from gong.checker.models.source.symbols import Context, Lazy, Symbol, UnsupportedConstruct, kind_of
+from gong.checker.models.source.symbols import (
+    MAPPINGS,
+    Context,
+    Lazy,
+    Symbol,
+    UnsupportedConstruct,
+    kind_of,
+)
 from gong.checker.models.source.terms import Data
 from gong.checker.support.records import fields_of
 
@@ -88,12 +95,12 @@ def _only_moves_values(function: Any, owner: Data) -> bool:  # noqa: ANN401
         return True
     if is_record(type(owner)):
         return function.__name__ in ("_replace", "_asdict", "count", "index")
-    return type(owner) in (tuple, list, dict) or function in _STRUCTURAL
+    return type(owner) in (tuple, list, *MAPPINGS) or function in _STRUCTURAL
 
 
 _STRUCTURAL: Final = (
     tuple, list, dict, len, sorted, min, max, sum, any, all, enumerate, zip, reversed, next,
-    dataclasses.replace,
+    frozendict, dataclasses.replace,
 )  # fmt: skip
 
 
@@ -115,8 +122,15 @@ def _as_set(kind: type) -> Callable[..., Data]:
 
 def _dict(tracer: Tracer, value: Symbol | Lazy, **entries: Data) -> Symbol:
     source = value.take() if isinstance(value, Lazy) else value
-    result = tracer.state.call(dict, source, kind=dict)
+    if source.kind in MAPPINGS:
+        result = Symbol(tracer, source.term, dict)
+    else:
+        result = tracer.state.call(dict, source, kind=dict)
     return tracer.state.call(terms.merged, result, entries, kind=dict) if entries else result
+
+
+def _frozendict(tracer: Tracer, value: Symbol | Lazy, **entries: Data) -> Symbol:
+    return Symbol(tracer, _dict(tracer, value, **entries).term, frozendict)
 
 
 def _sorted(tracer: Tracer, value: Data, *, key: Data = None, reverse: Data = False) -> Symbol:
@@ -192,6 +206,8 @@ def _is_instance(tracer: Tracer, value: Data, kinds: Data) -> Data:
         raise UnsupportedConstruct("the type of an iterator")
     if type(value) is not Symbol:
         return isinstance(value, kinds)
+    if value.kind is frozendict:
+        return isinstance(frozendict(), kinds)
     return Symbol(tracer, terms.Application(isinstance, (value.term, terms.Constant(kinds))))
 
 
@@ -210,6 +226,7 @@ _OPEN: Final[dict[Any, Callable[..., Data]]] = {
     tuple: _converted(tuple),
     list: _converted(list),
     dict: _dict,
+    frozendict: _frozendict,
     sorted: _sorted,
     min: _extreme(min),
     max: _extreme(max),

@@ -13,7 +13,7 @@ from typing import Final
 
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
 from gong.checker.models.source.plain_data import CONTAINERS, is_atom, is_record
-from gong.checker.models.source.symbols import Lazy, Symbol, SymbolicMethod
+from gong.checker.models.source.symbols import MAPPINGS, Lazy, Symbol, SymbolicMethod
 from gong.checker.models.source.terms import ATOMS, Data
 from gong.checker.support.records import fields_of
 from gong.checker.values import token
@@ -35,11 +35,11 @@ _PURE_FUNCTIONS: Final = (
     abs, all, any, bool, dict, dict.fromkeys, divmod, enumerate, filter, float, frozenset, getattr,
     hasattr, int, isinstance, iter, len, list, map, max, min, next, range, repr, reversed, round,
     set, sorted, str, sum, tuple, type, zip, dataclasses.asdict, dataclasses.replace, json.dumps,
-    operator.itemgetter, token,
+    frozendict, operator.itemgetter, token,
 )  # fmt: skip
 """These change none of their arguments, except that they may advance an iterator."""
 
-_OWNERS: Final = (*CONTAINERS, dict, str)
+_OWNERS: Final = (*CONTAINERS, *MAPPINGS, str)
 """The types whose methods may be called. The tracer sees which of them change a container."""
 
 _LEAVES: Final = frozenset({
@@ -59,7 +59,7 @@ def unlisted_value(value: Data, *, allows_iterators: bool) -> str | None:
         return None
     if kind in CONTAINERS:
         parts = () if ATOMS.issuperset(map(type, value)) else value
-    elif kind is dict:
+    elif kind in MAPPINGS:
         parts = (tuple(value), tuple(value.values()))
     elif isinstance(value, Action | Model | type | MappingView) or is_atom(value):
         return None

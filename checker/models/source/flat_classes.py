@@ -21,7 +21,7 @@ from gong.checker.models.classes.model import ClassModel, is_match
 from gong.checker.models.classes.results import Raised
 from gong.checker.models.classes.snapshots import Snapshot, restored
 from gong.checker.models.source import terms
-from gong.checker.models.source.symbols import Lazy, Symbol, UnsupportedConstruct, kind_of
+from gong.checker.models.source.symbols import Lazy, Symbol, UnsupportedConstruct, kind_of, type_of
 from gong.checker.models.source.terms import STATE, Application, Constant, Data, Path, Term, call
 from gong.checker.models.source.tracing import Failed, StepTracer, UntraceableError, traced
 from gong.checker.models.watching.locality import flat_attributes
@@ -94,7 +94,7 @@ class _Self:
         return MethodType(getattr(vars(self)["<class>"], name), self)
 
     def __setattr__(self, name: str, value: Data) -> None:
-        if kind_of(value) is not None:
+        if kind_of(value) is not None or type_of(value) is frozendict:
             raise UnsupportedConstruct("an attribute that gets a container")
         vars(self)["<change>"]()
         vars(self)[name] = value

@@ -36,7 +36,7 @@ class Key(View):
         match term:
             case Constant():
                 return call(_value_in, term, self._key)
-            case Application(function, (inner,)) if function in (dict, terms.items):
+            case Application(function, (inner,)) if function in (dict, frozendict, terms.items):
                 return of(inner)
             case Application(function, (inner, *_)) if function in (*PERMUTATIONS, set, frozenset):
                 return ANY if is_mapping(inner) else of(inner)
@@ -173,7 +173,7 @@ def _keeps_key(result: Term, variable: Variable) -> bool:
 
 
 def _value_in(collection: Data, key: Data) -> Data:
-    if isinstance(collection, dict):
+    if isinstance(collection, dict | frozendict):
         return collection.get(key, ABSENT)
     if collection is None or collection is ABSENT:
         return ABSENT

@@ -1,7 +1,7 @@
 """Prove from the trace of a `step` that each action touches only one key of the state.
 
-The state must be a set of elements, or a collection of pairs that `step` only uses as `dict(state)`. Each path then
-reads and changes it through the few functions below, and the proof collects their keys.
+The state must be a set of elements, a frozendict, or a collection of pairs that `step` only uses as `dict(state)`.
+Each path then reads and changes it through the few functions below, and the proof collects their keys.
 """
 
 import operator
@@ -32,7 +32,7 @@ class _AllKeysError(Exception):
 def keys_of(
     families: Families, initial: State, actions: Iterable[Action]
 ) -> list[int | str | None] | None:
-    """See `gong.checker.models.locality.Locality.keys`. `initial` is a frozenset or an empty tuple."""
+    """See `gong.checker.models.locality.Locality.keys`. `initial` is a frozenset, a frozendict or `()`."""
     paths = [path for family in families for path in family.paths]
     found = [one for path in paths for one in (path.result, *(c.term for c in path.conditions))]
     is_map = any(_AS_DICT in subterms(one) for one in found)
@@ -55,6 +55,8 @@ def keys_of(
 
 
 def _has_distinct_keys(pairs: State) -> bool:
+    if type(pairs) is frozendict:
+        return True
     are_pairs = all(type(one) is tuple and len(one) == 2 for one in pairs)
     return are_pairs and len(dict(pairs)) == len(pairs)
 
@@ -109,6 +111,9 @@ class _MapUses(_Uses):
         if term == STATE:
             return
         match term:
+            case Application(kind, (entries,)) if kind is frozendict:
+                yield from self._of_dict(entries)
+                return
             case Application(kind, (pairs,)) if kind in (tuple, frozenset):
                 if isinstance(pairs, Application) and pairs.function is terms.in_order:
                     pairs = pairs.arguments[0]

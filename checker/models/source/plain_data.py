@@ -8,7 +8,7 @@ from types import FunctionType, MethodType
 from typing import Final
 
 from gong.checker.model import Action
-from gong.checker.models.source.symbols import Lazy, Symbol
+from gong.checker.models.source.symbols import MAPPINGS, Lazy, Symbol
 from gong.checker.models.source.terms import ATOMS, Data
 from gong.checker.support.records import field_names, fields_of
 from gong.checker.support.rewriting import is_users
@@ -66,7 +66,7 @@ def is_concrete(value: Data) -> bool:
     kind = type(value)
     if kind in ATOMS:
         return True
-    if kind is dict:
+    if kind in MAPPINGS:
         return is_concrete(tuple(value.values()))
     if kind is Action:
         return is_concrete((value.value, value.output))

@@ -34,8 +34,13 @@ class Context(Protocol):
         """Note that this attribute is taken to be a field, or a method of a built-in type."""
 
 
-Kind = type[list[Any]] | type[set[Any]] | type[dict[Any, Any]] | None
-"""The type of a container that `step` has made and may change, or None for any other value."""
+Kind = type[list[Any]] | type[set[Any]] | type[dict[Any, Any]] | type[frozendict[Any, Any]] | None
+"""The type of a container that `step` has made and may change, `frozendict`, or None for any other value.
+
+The term of a frozendict is that of an equal dictionary, so that the rules for dictionaries apply to it.
+"""
+
+MAPPINGS: Final = (dict, frozendict)
 
 
 def _reject(what: str) -> Callable[..., NoReturn]:
@@ -49,10 +54,11 @@ def _binary(function: Callable[..., Data], *, is_reflected: bool = False) -> Any
     def apply(self: Symbol, other: Data) -> Symbol:
         operands = (other, self) if is_reflected else (self, other)
         kind = kind_of(operands[0])
-        if dict in map(kind_of, operands):
+        if any(type_of(one) in MAPPINGS for one in operands):
             if function is not operator.or_:
                 raise UnsupportedConstruct("arithmetic with a dictionary")
-            return self.call(terms.merged, *operands, kind=dict)
+            kind = frozendict if type_of(operands[0]) is frozendict else dict
+            return self.call(terms.merged, *operands, kind=kind)
         return self.call(function, *operands, kind=kind)
 
     return apply
@@ -67,6 +73,8 @@ def _in_place(function: Callable[..., Data]) -> Any:  # noqa: ANN401
         if self.kind is list and function is operator.add:
             other = self.call(list, self.iterable(other), kind=list)
         result: Symbol = _binary(function)(self, other)
+        if self.kind is frozendict:
+            return result
         if self.kind is None:
             self.context.mutate()  # the value could be a list inside another one
             return result
@@ -95,13 +103,13 @@ class Symbol:
             return value.take()
         if type(value) is not Symbol:
             return value if type(value) in (tuple, list, set, frozenset) else list(value)
-        if value.kind is not dict and terms.is_mapping(value.term):
+        if value.kind not in MAPPINGS and terms.is_mapping(value.term):
             raise UnsupportedConstruct("an iteration over what may be a dictionary")
-        return self.call(terms.keys, value) if value.kind is dict else value
+        return self.call(terms.keys, value) if value.kind in MAPPINGS else value
 
     def become(self, other: Symbol) -> Symbol:
         """Change this container in place."""
-        if self.kind is None:
+        if kind_of(self) is None:
             raise UnsupportedConstruct("a change of the state in place")
         self.context.mutate()
         self.term = other.term
@@ -202,9 +210,14 @@ class SymbolicMethod(partial[Any]):
     __bool__ = __eq__ = __ne__ = __hash__ = _reject("a method as a value")
 
 
+def type_of(value: Data) -> Data:
+    """Return the type of a known value, or the kind of a symbol."""
+    return value.kind if type(value) is Symbol else type(value)
+
+
 def kind_of(value: Data) -> Kind:
     """Return the type of a container that can be changed, or None."""
-    kind = value.kind if type(value) is Symbol else type(value)
+    kind = type_of(value)
     return kind if kind in (list, set, dict) else None
 
 
@@ -272,8 +285,17 @@ _CONTAINER_METHODS: Final[dict[str, Callable[..., Any]]] = {
     "clear": lambda self: _changed(self, Symbol(self.context, Constant(self.kind()))),
 }
 
+_MAPPING_METHODS: Final[dict[str, Callable[..., Any]]] = {
+    "copy": _CONTAINER_METHODS["copy"],
+    "get": _get,
+    "items": _view(terms.items),
+    "keys": _view(terms.keys),
+    "values": _view(terms.values_of),
+}
+
 _METHODS: Final[dict[Kind, dict[str, Callable[..., Any]]]] = {
     None: _SET_METHODS,
+    frozendict: _MAPPING_METHODS,
     list: _CONTAINER_METHODS
     | {
         "append": lambda self, element: _changed(self, self + [element]),  # noqa: RUF005
@@ -293,15 +315,8 @@ _METHODS: Final[dict[Kind, dict[str, Callable[..., Any]]]] = {
         "difference_update": _set_operation(operator.sub, is_in_place=True),
     },
     dict: _CONTAINER_METHODS
-    | {
-        "get": _get,
-        "pop": _pop_from_dict,
-        "setdefault": _set_default,
-        "update": _update,
-        "items": _view(terms.items),
-        "keys": _view(terms.keys),
-        "values": _view(terms.values_of),
-    },
+    | _MAPPING_METHODS
+    | {"pop": _pop_from_dict, "setdefault": _set_default, "update": _update},
 }
 
 _TESTS: Final = (

@@ -293,12 +293,12 @@ def method(name: str, receiver: Data, *arguments: Data) -> Data:
 
 
 def is_mapping(term: Term) -> bool:
-    """Whether a term may be a dictionary. A state cannot be or hold one, because it is hashable."""
+    """Whether a term may be a dictionary. A state is hashable, and its frozendicts are only used as `dict(...)`."""
     match term:
         case Constant():
-            return isinstance(term.value, dict)
+            return isinstance(term.value, dict | frozendict)
         case Application(function, arguments) if function in (first, dict.get, or_default):
             return is_mapping(arguments[-1])
         case Application(function):
-            return function in (dict, merged, without_key)
+            return function in (dict, frozendict, merged, without_key)
     return False

@@ -27,11 +27,13 @@ from gong.checker.models.source.constructs import unlisted_value
 from gong.checker.models.source.instrumenting import STAR, Instrumenter, Shape
 from gong.checker.models.source.plain_data import CONTAINERS, is_atom, is_concrete, is_record
 from gong.checker.models.source.symbols import (
+    MAPPINGS,
     Lazy,
     Symbol,
     SymbolicMethod,
     UnsupportedConstruct,
     kind_of,
+    type_of,
 )
 from gong.checker.models.source.terms import (
     ATOMS,
@@ -133,6 +135,8 @@ class StepTracer:
         self.state = Symbol(self, STATE)
         self._wholes: dict[int, Term] = {}
         """The terms of the divided parts of the state, by their identity."""
+        self._frozen: dict[Term, Term] = {}
+        """The terms of the frozendicts in the state, by those of their symbols."""
         self._branches: list[tuple[list[bool], list[Condition], list[list[bool]]]] = []
         """For `step` and each comprehension in progress: the answers to give, those given, and the runs to do."""
         self._saved: list[tuple[Data, Data]] = []
@@ -169,6 +173,9 @@ class StepTracer:
 
     def _divided(self, initial: Data, term: Term) -> Data:
         """Return a state of the shape of `initial`, with symbols in its fields."""
+        if type(initial) is frozendict:
+            self._frozen[as_dict := Application(dict, (term,))] = term
+            return Symbol(self, as_dict, frozendict)
         if not self._has_parts(initial):
             return Symbol(self, term)
         parts = [
@@ -181,6 +188,11 @@ class StepTracer:
 
     def _next_state(self, state: Data, initial: Data) -> Term:
         """Return the term of a state, which must have the shape of the initial one."""
+        if (type_of(state) is frozendict) != (type(initial) is frozendict):
+            raise UnsupportedConstruct("a state whose form changes")
+        if type(initial) is frozendict:
+            as_dict = self.term(state)
+            return self._frozen.get(as_dict) or call(frozendict, as_dict)
         if not self._has_parts(initial):
             if kind_of(state) is not None:
                 raise UnsupportedConstruct("a state that can be changed")
@@ -239,6 +251,8 @@ class StepTracer:
     def term(self, value: Data, *, is_nested: bool = False) -> Term:
         kind = type(value)
         self._has_shared |= is_nested and kind_of(value) is not None
+        if is_nested and type_of(value) is frozendict:  # a symbol that took it out would not know
+            raise UnsupportedConstruct("a frozendict inside another container")
         if kind is Symbol:
             found: Term = value.term
             return found
@@ -247,7 +261,7 @@ class StepTracer:
             return Constant(value)
         if kind in CONTAINERS and ATOMS.issuperset(map(type, value)):
             return Constant(kind(value))
-        if kind is dict:
+        if kind in MAPPINGS:
             return call(dict, self.term(list(value.items())))
         if kind is slice:
             return call(slice, *map(self.term, (value.start, value.stop, value.step)))
@@ -290,7 +304,8 @@ class StepTracer:
         return value if is_concrete(value) else self.unfamiliar("the state in this place")
 
     def item(self, container: Data, key: Data) -> Data:
-        if type(container) not in (Symbol, tuple, list, dict) and not is_record(type(container)):
+        kind = type(container)
+        if kind not in (Symbol, tuple, list, *MAPPINGS) and not is_record(kind):
             self.concrete(key)  # its `__getitem__` would not be traced
         return container[key]
 
@@ -300,7 +315,9 @@ class StepTracer:
             self.target(changed)
             if type(operand) in (Symbol, Lazy):
                 raise UnsupportedConstruct("a known container that is extended by the state")
-        elif not isinstance(changed, Symbol | tuple | frozenset) and not is_atom(changed):
+        elif not isinstance(changed, Symbol | tuple | frozenset | frozendict) and not is_atom(
+            changed
+        ):
             self.concrete(operand)
         return operand
 
@@ -368,9 +385,9 @@ class StepTracer:
             if item is UNKNOWN or item is ILLEGAL:
                 return False
             return self.state.call(operator.contains, self.state.iterable(container), item)
-        if type(container) in (set, frozenset, dict) and not is_concrete(item):
+        if type(container) in (set, frozenset, *MAPPINGS) and not is_concrete(item):
             container = list(container)
-        if type(container) not in (tuple, list, set, frozenset, dict):
+        if type(container) not in (*CONTAINERS, *MAPPINGS):
             self.concrete((item, container))
         elif type(item) is Symbol and len(container) > 2:  # a few may be `(expected, UNKNOWN)`
             return self.state.call(operator.contains, container, item)
@@ -430,6 +447,8 @@ class StepTracer:
 
     def entries(self, value: Data) -> Data:
         """Do the same for `**value`."""
+        if type_of(value) is frozendict:
+            return self.callee(dict)(value)
         if kind_of(value) is not dict:
             raise UnsupportedConstruct("`**` with something other than a dictionary")
         return self.method(value, "copy")()

@@ -491,3 +491,52 @@ def merged_pairs(state, action):
     if action.f == "put":
         return (*state, tuple(action.value))
     return returns(action, {**{name: item} for name, item in state}, state)
+
+
+@styled(
+    frozendict(), put=key_and(few), add=key_and(few), drop=key, get=key, has=key, read=None,
+    names=None, size=None,
+)  # fmt: skip
+def frozen_map(state, action):
+    if action.f == "put":
+        state |= {action.value[0]: action.value[1]}
+        return state
+    if action.f == "add":
+        name, amount = action.value
+        return frozendict({**state, name: state.get(name, 0) + amount})
+    if action.f == "drop":
+        return frozendict({name: item for name, item in state.items() if name != action.value})
+    if action.f == "get":
+        return returns(action, state[action.value] if action.value in state else None, state)
+    if action.f == "has":
+        return returns(action, isinstance(state, dict) or action.value in state, state)
+    if action.f == "read":
+        return returns(action, dict(state), state)
+    return returns(action, sorted(state) if action.f == "names" else len(state), state)
+
+
+@styled((0, frozendict(a=1)), put=key_and(few), take=key, reset=None, get=key, version=None)
+def frozen_field(state, action):
+    version, entries = state
+    if action.f == "put":
+        return version + 1, entries | frozendict([action.value])
+    if action.f == "take":
+        left = dict(entries)
+        return returns(action, left.pop(action.value, None), (version, frozendict(left)))
+    if action.f == "reset":
+        return version, frozendict(b=version)
+    return returns(action, entries.get(action.value) if action.f == "get" else version, state)
+
+
+@styled((), refused="a frozendict inside another container", add=key, read=None)
+def nested_frozen_maps(state, action):
+    if action.f == "add":
+        return (*state, frozendict({action.value: 1}))
+    return returns(action, [sorted(one) for one in state], state)
+
+
+@styled(None, refused="a state whose form changes", put=key, read=None)
+def late_frozen_map(state, action):
+    if action.f == "put":
+        return frozendict({action.value: 1})
+    return returns(action, sorted(state or ()), state)

@@ -91,6 +91,11 @@ class Point(NamedTuple):
         ((("a", 10),), [["a", 1], ["b", 2]], (("a", 1), ("b", 2))),
         ((0, frozenset()), [1, [2]], (1, frozenset({2}))),
         (Point(0, frozenset()), [1, [2]], Point(1, frozenset({2}))),
+        (frozendict(), {"a": [1]}, frozendict(a=(1,))),
+        (frozendict(a=frozenset()), {"b": [1]}, frozendict(b=frozenset({1}))),
+        (frozendict({1: 0}), {"2": 5}, frozendict({2: 5})),
+        (frozendict(a=0), {"2": 5}, frozendict({"2": 5})),
+        ((0, frozendict()), [1, {"a": 2}], (1, frozendict(a=2))),
     ],
 )
 def test_an_initial_value_gets_the_types_of_the_models_own(initial, value, state):
@@ -99,8 +104,11 @@ def test_an_initial_value_gets_the_types_of_the_models_own(initial, value, state
 
 @pytest.mark.parametrize(
     ("initial", "value"),
-    [(None, [1]), (0, [1]), ((), 1), ((), {"a": 1}), (frozenset(), None), (Point(0, ()), [1])],
-)
+    [
+        (None, [1]), (0, [1]), ((), 1), ((), {"a": 1}), (frozenset(), None), (Point(0, ()), [1]),
+        (frozendict(), {"1": 0}), (frozendict({1: 0}), {"a": 0}), (frozendict(), [1]),
+    ],
+)  # fmt: skip
 def test_an_initial_value_of_an_unknown_form_is_refused(initial, value):
     with pytest.raises(ModelError, match="Give the model a method parse_initial"):
         model_of(register, initial).with_initial(value)

@@ -62,6 +62,21 @@ MAPS = (
     ],
 )  # fmt: skip
 
+FROZEN_MAPS = (
+    ["frozendict()", "frozendict({0: 1})"],
+    [
+        "None, s | {a: b}", "s.get(a), s", "a in s, s", "len(s), s", "s.get(b), s",
+        "s.get(a, 5), frozendict({**s, a: b})", "None, s | {a: s.get(a, 0) + b}",
+    ],
+    [
+        "None, s | {a: s.get(b, 0)}", "None, s | {a: len(s)}", "None, frozendict({a: b})",
+        "None, s | {a: 1, b: 2}", "s.get(a, s.get(0)), s", "s.get(s.get(a)), s",
+        "None, s | {a: b} if len(s) < 2 else s", "None, frozendict({a: b}) | s",
+        "None, s | {a: sum(s.values())}", "None, frozendict(p for p in s.items() if p[1] != a)",
+        "None, s | {a: next(iter(s), 0)}",
+    ],
+)  # fmt: skip
+
 SETS = (
     ["frozenset()", "frozenset({1})"],
     ["None, s | {a}", "a in s, s", "a in s, s - {a}", "len(s), s", "None, s.union([b])"],
@@ -119,7 +134,7 @@ def _without_comparison(monkeypatch):
     monkeypatch.setattr(families, "_COMPARED", 0)
 
 
-@pytest.mark.parametrize("pieces", [MAPS, SETS], ids=["maps", "sets"])
+@pytest.mark.parametrize("pieces", [MAPS, FROZEN_MAPS, SETS], ids=["maps", "frozendicts", "sets"])
 def test_the_actions_on_one_key_are_legal_without_the_others(pieces):
     proved = 0
     for seed in range(300):
