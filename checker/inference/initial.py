@@ -28,6 +28,11 @@ class EarlyValue(NamedTuple):
 def early_value(history: History, model: Model, culprit: int) -> EarlyValue | None:
     """Return the first such value on the key of an operation. Only a check shows whether it fits."""
     traits = traits_of(model)
+    if traits.is_transactional:
+        from gong.checker.inference.preloaded import common_beginning  # noqa: PLC0415 - slow to import
+
+        common = common_beginning(history, model)
+        return None if common is None or token(common[0]) == model.initial else EarlyValue(*common)
     if traits.is_register:
         search = _of_register
     elif traits.is_counter or traits.has_elements:

@@ -1,14 +1,17 @@
-"""Recognize a history whose keys were filled before it began, which `--initial` cannot express."""
+"""Recognize a history whose keys were filled before it began."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator
 from itertools import takewhile
 from math import inf
 
+from gong.checker.errors import CheckerError
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
-from gong.checker.values import Value, token
-from gong.history import History, Outcome
+from gong.checker.transactions.initial import reject_unclear
+from gong.checker.transactions.parsing import RW_REGISTER
+from gong.checker.values import Value, token, value_of
+from gong.history import History, Operation, Outcome
 from gong.history.operation import READS, is_transaction
 
 _Beginning = tuple[Hashable, ...]
@@ -16,24 +19,48 @@ _Beginning = tuple[Hashable, ...]
 
 
 def is_preloaded(history: History, model: Model) -> bool:
-    """Return whether reads found values that nobody wrote, and agree on how each key began."""
+    """Return whether reads found values that nobody wrote, and agree on how each key began.
+
+    That excludes a beginning that `--initial` can express, because a check has already tried it.
+    """
     traits = traits_of(model)
     if not (traits.is_register or traits.is_transactional):
         return False
-    found = _of_registers(history) if traits.is_register else _of_transactions(history)
+    found = _of_registers(history) if traits.is_register else _of_transactions(history, model)
+    beginnings = _agreed(found)
+    if traits.is_register:
+        return len(set(beginnings.values())) > 1
+    is_seen = _first_reader(history, beginnings) is not None
+    return is_seen and common_beginning(history, model) is None
+
+
+def common_beginning(history: History, model: Model) -> tuple[Value, Operation] | None:
+    """Return the `--initial` that all keys of transactions suggest, and the first that read it."""
+    beginnings = _agreed(_of_transactions(history, model)) if model.name == RW_REGISTER else {}
+    match [*set(beginnings.values())], _first_reader(history, beginnings):
+        case [(first,)], Operation() as reader:
+            value = value_of(first)
+        case _:
+            return None
+    try:
+        model.parse_initial(value)
+        reject_unclear(history, value)
+    except CheckerError:
+        return None
+    return value, reader
+
+
+def _agreed(found: Iterator[tuple[Hashable, _Beginning]]) -> dict[Hashable, _Beginning]:
+    """Return the beginning of each key, or nothing if two reads disagree."""
     beginnings: dict[Hashable, _Beginning] = {}
     for key, beginning in found:
         if beginnings.setdefault(key, beginning) != beginning:
-            return False
-    distinct = set(beginnings.values())
-    # If all registers begin alike, `--initial` says so, and a check has already tried that value.
-    if traits.is_register:
-        return len(distinct) > 1
-    return any(distinct) and _is_seen_in_time(history, beginnings)
+            return {}
+    return beginnings
 
 
-def _is_seen_in_time(history: History, beginnings: dict[Hashable, _Beginning]) -> bool:
-    """Return whether a transaction may have read a preloaded key before it was overwritten."""
+def _first_reader(history: History, beginnings: dict[Hashable, _Beginning]) -> Operation | None:
+    """Return a transaction that may have read a preloaded key before it was overwritten."""
     overwritten = defaultdict[Hashable, float](lambda: inf)
     for operation in sorted(history.operations, key=lambda each: each.call):
         if operation.outcome is not Outcome.OK or operation.return_ is None:
@@ -44,8 +71,8 @@ def _is_seen_in_time(history: History, beginnings: dict[Hashable, _Beginning]) -
             elif beginnings.get(key) and (
                 isinstance(value, list) or operation.call <= overwritten[key]
             ):
-                return True
-    return False
+                return operation
+    return None
 
 
 def _of_registers(history: History) -> Iterator[tuple[Hashable, _Beginning]]:
@@ -67,7 +94,8 @@ def _of_registers(history: History) -> Iterator[tuple[Hashable, _Beginning]]:
                 yield key, () if read.output is None else (value,)
 
 
-def _of_transactions(history: History) -> Iterator[tuple[Hashable, _Beginning]]:
+def _of_transactions(history: History, model: Model) -> Iterator[tuple[Hashable, _Beginning]]:
+    has_lists = model.name != RW_REGISTER
     written = {
         (key, token(value))
         for operation in history.operations
@@ -77,9 +105,11 @@ def _of_transactions(history: History) -> Iterator[tuple[Hashable, _Beginning]]:
     for operation in history.operations:
         for is_read, key, value in _steps(operation.output):
             if is_read and operation.outcome is Outcome.OK and (key, token(value)) not in written:
-                items = value if isinstance(value, list) else [] if value is None else [value]
+                is_list = has_lists and isinstance(value, list)
+                items = value if is_list else [] if value is None else [value]
                 pairs = ((key, token(item)) for item in items)
-                yield key, tuple(takewhile(lambda pair: pair not in written, pairs))
+                unwritten = takewhile(lambda pair: pair not in written, pairs)
+                yield key, tuple(item for _, item in unwritten)
 
 
 def _steps(transaction: Value) -> Iterator[tuple[bool, Hashable, Value]]:

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from functools import partial
 
-from gong.checker.errors import UnsupportedError
+from gong.checker.errors import OperationError, UnsupportedError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.scope import why_untested
 from gong.checker.models.isolation import (
@@ -17,17 +17,19 @@ from gong.checker.models.isolation import (
 from gong.checker.support.garbage import without_gc
 from gong.checker.transactions.earliest import prefer_early_example
 from gong.checker.transactions.found import Analysis
+from gong.checker.transactions.initial import starting_empty
 from gong.checker.transactions.native import native_analysis
 from gong.checker.transactions.parsing import LIST_APPEND
 from gong.checker.transactions.reference import ReferenceAnalysis
 from gong.checker.transactions.results import isolation_of
 from gong.checker.transactions.survey import Survey
+from gong.checker.values import Value, value_of
 from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
 from gong.history import History
 
 
 class TransactionModel(GuaranteeModel):
-    """Transactions over keys that start empty. The guarantees are the isolation levels."""
+    """Transactions over keys that start empty, or at `initial`. The guarantees are the isolation levels."""
 
     guarantees = LEVEL_NAMES
     has_certificates = True
@@ -48,13 +50,26 @@ class TransactionModel(GuaranteeModel):
         native = native_analysis(history, self.name) if is_native else None
         return native or ReferenceAnalysis(history.operations, self.name, rules)
 
+    def _analyse_from(
+        self, initial: Value, history: History, engine: str, rules: Sequence[KeyRule]
+    ) -> Analysis:
+        if initial is None:
+            return self.analyse(history, engine, rules)
+        translated = starting_empty(history, initial)
+        try:
+            return self.analyse(translated, engine, rules)
+        except OperationError:
+            self.analyse(history, engine, rules)  # this error quotes the results as recorded
+            raise
+
     @without_gc()  # the reference keeps most objects that it creates, and each pass would scan them
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the history at the levels in `guarantee`. A violation names the first that fails."""
         claim = claim_named(guarantee)
         if not history.has_invocations:
             _reject_real_time(claim)
-        analysis = self.analyse(history, engine, claim.needed_rules)
+        initial = value_of(self.initial)
+        analysis = self._analyse_from(initial, history, engine, claim.needed_rules)
         ok, _, keys = analysis.counts
         statistics = Statistics(
             partitions=keys,
@@ -66,7 +81,7 @@ class TransactionModel(GuaranteeModel):
         if self.name == LIST_APPEND:
             analyse = partial(self.analyse, engine=engine)
             prefer_early_example(survey, history, claim, analyse)
-        findings = isolation_of(survey, claim, self.name)
+        findings = isolation_of(survey, claim, self.name, initial)
         if findings.anomalies:
             worst = findings.anomalies[0]
             members = [member.operation for member in worst.transactions]

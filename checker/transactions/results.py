@@ -154,10 +154,12 @@ def _anomaly_json(anomaly: TransactionAnomaly) -> dict[str, Any]:
     }
 
 
-def isolation_of(survey: Survey, claim: IsolationClaim, model: str) -> Isolation:
-    """Explain what a survey found."""
+def isolation_of(
+    survey: Survey, claim: IsolationClaim, model: str, initial: Value = None
+) -> Isolation:
+    """Explain what a survey found. With an `initial` value, its history is that of `starting_empty`."""
     operations, (_, committed, _) = survey.analysis.operations, survey.analysis.counts
-    wording = Wording(operations, model, survey.analysis.transaction)
+    wording = Wording(operations, model, survey.analysis.transaction, initial)
     examples = examples_of(survey, claim)
     proofs = map(survey.proof, claim.levels)
     orders = {level: survey.schedules[level].order for level in proofs if level is not None}

@@ -1,12 +1,16 @@
 """The model `txn-rw-register`: transactions that write and read registers."""
 
+from collections.abc import Mapping
 from typing import Final
 
+from gong.checker.errors import ModelError
+from gong.checker.model import State
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.isolation import CAUSAL, CycleClass
 from gong.checker.transactions.found import Effort, Occurrences, Unresolved
 from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.parsing import RW_REGISTER
+from gong.checker.values import Value, token
 from gong.history import History
 
 
@@ -15,6 +19,16 @@ class RwRegister(TransactionModel):
     """Micro-operations are `["w", key, value]` and `["r", key, value]`."""
 
     name = RW_REGISTER
+
+    def parse_initial(self, value: Value) -> State:
+        """Accept the value with which every key starts."""
+        if isinstance(value, Mapping):
+            raise ModelError(
+                f"the model {self.name} takes one initial value for all keys. If they start with "
+                'different values, record those as a first operation, such as {"f": "init", '
+                '"value": {"1": 10, "2": 20}}'
+            )
+        return token(value)
 
 
 MODEL: Final = RwRegister()

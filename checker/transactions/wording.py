@@ -18,9 +18,10 @@ from gong.checker.models.isolation import (
 from gong.checker.models.predicates import Deleted
 from gong.checker.transactions.found import AssumedOrder, BadRow, Proof, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge
+from gong.checker.transactions.initial import swapped
 from gong.checker.transactions.parsing import LIST_APPEND, MicroOperation, Scan, Transaction, parse
 from gong.checker.transactions.row_wording import MEANINGS, RowWording, label, scan_text, shown
-from gong.checker.values import Value, value_of
+from gong.checker.values import Value, token, value_of
 from gong.checker.verifier.transactions.evidence import EdgeKind
 from gong.history import Operation, Outcome
 
@@ -98,9 +99,13 @@ class Wording:
         operations: Sequence[Operation],
         model: str,
         transaction: Callable[[int], Transaction] | None = None,
+        initial: Value = None,
     ) -> None:
-        """`transaction` is that of the `Analysis`, which knows the delete that a read saw."""
-        self._operations = operations
+        """`transaction` is that of the `Analysis`, which knows the delete that a read saw.
+
+        In the operations, nil and an `initial` value are `swapped`.
+        """
+        self._operations, self._initial = operations, initial
         self._transaction = cache(transaction or (lambda n: parse(operations[n], model)))
         self._rows = RowWording(self._transaction)
         self._has_lists = model == LIST_APPEND
@@ -161,10 +166,15 @@ class Wording:
     def _name(self, number: int) -> str:
         return label(self._transaction(number).operation)
 
+    def _version(self, value: Hashable) -> str:
+        """Format what a read returned, as it was recorded."""
+        initial = token(self._initial)
+        return shown(initial if value is None else None if value == initial else value)
+
     def _result(self, values: Sequence[Hashable], end: int | None = None) -> str:
         """Format a result. A long list is shown by its last elements before `end`."""
         if not self._has_lists:
-            return shown(values[0]) if values else "nil"
+            return self._version(values[0] if values else None)
         end = len(values) if end is None or len(values) <= _ELEMENTS_MAX else end
         start = max(end - _ELEMENTS_MAX, 0)
         before, after = ["…"] if start else [], ["…"] if end < len(values) else []
@@ -192,7 +202,7 @@ class Wording:
             else:
                 result = self._result(values) if transaction.is_ok else "?"
                 parts.append(f"[r {shown(key)} {result}]")
-        return Member(transaction.operation, " ".join(parts))
+        return Member(swapped(transaction.operation, self._initial), " ".join(parts))
 
     # Cycles
 
@@ -364,14 +374,19 @@ class Wording:
 
     def _saw(self, sighting: ReadAnomaly) -> str:
         read = self._read(sighting)
-        value = shown(read.values[sighting.element])
+        value = self._version(read.values[sighting.element])
         return f"{self._name(sighting.reads[0][0])} read {value} from key {shown(read.key)}"
 
     def _garbage(self, sighting: ReadAnomaly) -> tuple[str, str]:
-        return (
-            f"{self._saw(sighting)}, but no transaction wrote that value to it.",
-            "Every key must start empty, so record any preloaded data as a transaction.",
-        )
+        reason = "Every key must start empty, so record any preloaded data as a transaction."
+        if self._initial is not None:
+            reason = f"Every key starts at {self._version(None)}."
+        elif not self._has_lists:
+            reason = (
+                "Every key starts empty. If the test preloads data, pass --initial or record it "
+                "as a transaction."
+            )
+        return f"{self._saw(sighting)}, but no transaction wrote that value to it.", reason
 
     def _duplicate(self, sighting: ReadAnomaly) -> tuple[str, str]:
         return f"{self._saw(sighting)} twice in one list.", "The value was appended only once."
@@ -388,9 +403,10 @@ class Wording:
         first, second = (self._name(number) for number, _ in sighting.reads)
         is_write, key, values = self._read(sighting)
         used = f"{'written' if is_write else 'read'} {self._result(values)}"
+        nil = self._version(None)
         return (
-            f"{second} read key {shown(key)} as nil after {first} had {used}.",
-            "The assumed order puts nil after that value, but nil is the first version.",
+            f"{second} read key {shown(key)} as {nil} after {first} had {used}.",
+            f"The assumed order puts {nil} after that value, but {nil} is the first version.",
         )
 
     def _aborted(self, sighting: ReadAnomaly) -> tuple[str, str]:

@@ -103,7 +103,7 @@ def verify(
         is_valid = {VerdictKind.VALID: True, VerdictKind.INVALID: False}.get(certificate.verdict)
         reason = flaw_of(
             with_distinct_ranks(operations), certificate.evidence, model=model.name,
-            level_name=certificate.consistency, is_valid=is_valid,
+            level_name=certificate.consistency, is_valid=is_valid, initial=model.initial,
         )  # fmt: skip
         return None if reason is None else Flaw(reason)
     if certificate.consistency != "linearizable":

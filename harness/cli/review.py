@@ -14,6 +14,7 @@ from gong.checker import (
     Model,
     NotLinearizable,
     Undecided,
+    Valid,
     Verdict,
 )
 from gong.checker.budget import WORK_PER_S, Meter
@@ -42,7 +43,7 @@ class Review(NamedTuple):
     """The argument of `--initial` that gives the `corrected` verdict, or else a valid one."""
     doubt: str | None = None
     """Why the verdict must be undecided."""
-    corrected: Linearizable | NotLinearizable | None = None
+    corrected: Linearizable | NotLinearizable | Invalid | None = None
     """The verdict with `initial`, if that replaces the one with the model's own initial value."""
 
 
@@ -65,7 +66,8 @@ def review(
 
     inference, culprit = specified.inference, verdict.counterexample.operation
     found = Review()
-    if early := early_value(history, specified.model, culprit):
+    early = early_value(history, specified.model, culprit) if _may_be_initial(verdict) else None
+    if early:
         found = _review_initial(early, "any write can have produced it", specified, check_from)
     # The early value may be the work of a cas, and a concurrent write may hide the initial value.
     if found.initial is None and (early or (inference is not None and specified.initial is None)):
@@ -95,11 +97,21 @@ def review(
         reasons = doubt, _doubt_about_reading(judged, specified, recheck)
         doubt = ". Besides, ".join(filter(None, reasons)) or None
     if specified.is_guarantee_default:
-        doubt = doubt or doubts.doubt_about_level(verdict, inference.test)
+        remaining = found.corrected if isinstance(found.corrected, Invalid) else verdict
+        doubt = doubt or doubts.doubt_about_level(remaining, inference.test)
     if not inference.is_recorded and inference.level is None:
         names = specified.model_name, specified.consistency
         doubt = doubt or doubts.doubt_about_model(*names, inference.test)
     return found._replace(doubt=doubt)
+
+
+def _may_be_initial(verdict: NotLinearizable | Invalid) -> bool:
+    """Spare most violations of transactions the pass over the history that looks for an initial value."""
+    if isinstance(verdict, NotLinearizable):
+        return True
+    from gong.checker.transactions.results import Isolation  # noqa: PLC0415 - slow to import
+
+    return not isinstance(verdict.findings, Isolation) or "garbage-read" in verdict.findings.counts
 
 
 def _from_beginning(
@@ -118,7 +130,7 @@ def _from_beginning(
         other = recheck(history, specified.model, initial=msgspec.json.decode(text), shrink=True)
     except TypeError, ValueError, CheckerError:  # the model cannot begin with this value
         return None
-    if not isinstance(other, NotLinearizable):
+    if not isinstance(other, NotLinearizable | Invalid):
         return None
     if is_about_beginning(history, model, other.counterexample.operation):
         return None  # the operations disagree about the beginning, so neither value is probable
@@ -209,7 +221,7 @@ def _review_initial(
     operation = early.operation
     verb = "found" if operation.outcome is Outcome.OK else "expected"
     seen = f"{operation.f} ({place_of(operation)}) {verb} {name_text(text)} before {before}"
-    if isinstance(other, Linearizable):
+    if isinstance(other, Linearizable | Valid):
         remark = f"{seen}, and with that initial value the history is {guarantee}"
     elif isinstance(other, Undecided):
         remark = f"{seen}, and gong could not quickly check the history with that initial value"
@@ -222,7 +234,7 @@ def _review_initial(
         remark += f". If the test begins with it, pass {flag}"
     else:  # JSON has no map whose keys are numbers, for example
         remark += ". If the test begins with it, record it as a first write"
-    initial = text if is_expressible and isinstance(other, Linearizable) else None
+    initial = text if is_expressible and isinstance(other, Linearizable | Valid) else None
     inference = specified.inference
     if inference is None or specified.initial is not None:
         return Review(f"Probable initial value: the {remark}.", initial)

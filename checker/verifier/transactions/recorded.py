@@ -58,8 +58,10 @@ class PredicateRead(NamedTuple):
 class RecordedTransactions:
     """The micro-operations of every transaction, and the writer of every value."""
 
-    def __init__(self, operations: Iterable[Operation], *, has_lists: bool) -> None:
-        """Read the operations.
+    def __init__(
+        self, operations: Iterable[Operation], *, has_lists: bool, initial: Hashable = None
+    ) -> None:
+        """Read the operations. `initial` is the value at which every register starts.
 
         Raises:
             Unsound: an operation is not a transaction of this model, or a value is written twice.
@@ -95,6 +97,24 @@ class RecordedTransactions:
         for index, position, (_, key, values) in self.all_reads() if self.deletes else ():
             if not values and key in self.deletes:
                 values.extend(self._version_of_nil(index, position, key))
+        if initial is not None:
+            self._start_at(initial)
+
+    def _start_at(self, initial: Hashable) -> None:
+        """Make the reads of this value reads of the first version, and nil a value without a writer."""
+        require(
+            not (self.has_lists or self.has_absences),
+            "an initial value applies only to registers without an init, deletes or predicates",
+        )
+        require(
+            all(value != initial for _, value in self.writer),
+            f"the initial value {show(initial)} is written again",
+        )
+        for _, _, read in self.all_reads():
+            if not read.values:
+                read.values.append(None)
+            elif read.values == [initial]:
+                read.values.clear()
 
     def _init(self) -> int | None:
         operations = iter(self.operations.values())

@@ -1,6 +1,6 @@
 """Verify that a certificate's evidence proves its verdict on a history of transactions."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from typing import Final
 
 from msgspec import UNSET
@@ -33,6 +33,7 @@ def flaw_of(
     model: str,
     level_name: str,
     is_valid: bool | None,
+    initial: Hashable = None,
 ) -> str | None:
     """Return why the evidence does not prove the verdict, or None if it does.
 
@@ -45,7 +46,7 @@ def flaw_of(
             "the certificate has the wrong kind of evidence for its verdict",
         )
         claim = claim_named(level_name)
-        history = RecordedTransactions(operations, has_lists=_HAS_LISTS[model])
+        history = RecordedTransactions(operations, has_lists=_HAS_LISTS[model], initial=initial)
         require(not (claim.rules and history.has_lists), "assumptions apply only to registers")
         if history.has_absences:
             require(not claim.needed_rules, "assumptions do not apply to deletes and predicates")

@@ -318,6 +318,19 @@ def test_a_test_that_may_differ_from_the_model_is_not_convicted(gong, steps, cod
     assert gong("check", RUN, "--model", result["model"]).code == 1
 
 
+@pytest.mark.medium
+@pytest.mark.parametrize(("last", "codes"), [(1, (2, 0)), (0, (1, 1))])
+def test_transactions_get_a_probable_initial_value_as_registers_do(gong, last, codes):
+    run = saved([read_of(1, 0), read_of(2, 0), WRITE_TXN, read_of(1, last)])
+    level = "--consistency", "strict-serializable"
+    result = gong("check", run, *level)
+    assert (result.code, "--initial 0" in result.out) == (codes[0], True)
+    assert ("stale read" in result.out) == (last == 0)
+    assert "--initial 0" in gong("check", run, *level, "--model", "txn-rw-register").out
+    assert gong("check", run, *level, "--initial", "0", "--certificate", "c.json").code == codes[1]
+    assert gong("verify", f"{run}/history.edn", "c.json").code == 0
+
+
 @pytest.mark.parametrize("second", [0, 1])
 def test_a_lock_may_be_reentrant(gong, second):
     parts = operation(0, "acquire"), operation(10, "acquire", process=second)
