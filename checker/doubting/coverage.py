@@ -155,7 +155,7 @@ def _without_flow(history: History, model: Model) -> Finding | None:
 
     flow = flow_of(model)
     if flow is None or any(
-        value is not None and (key, value) not in flow.written(row)
+        token(value) not in (None, model.initial) and (key, value) not in flow.written(row)
         for row in first_rows(history, len(history.operations))
         if row.outcome is Outcome.OK
         for key, value in flow.read(row)

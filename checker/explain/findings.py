@@ -474,6 +474,8 @@ class RealTimeInversion(Struct, frozen=True):
     """The values put two operations in one order, and real time puts them in the other."""
 
     times: Precedence
+    shown_by: tuple[Mention, ...] = ()
+    """The read that shows the order of the values, and the writes between the two if they are few."""
 
 
 class MissingAppend(Struct, frozen=True):

@@ -81,7 +81,7 @@ def shrink(decision: Decision, options: Options) -> Verdict:
         return verdict
     from gong.checker.linearizability.excerpts.later_results import with_later_results
     from gong.checker.linearizability.excerpts.latest_write import with_latest_write
-    from gong.checker.linearizability.shrink.cut_down import cut_down_within
+    from gong.checker.linearizability.shrink.cut_down import complete_steps, cut_down_within
 
     meter, model, started = task.meter, task.model, perf_counter()
     if excerpt is not None:
@@ -89,6 +89,8 @@ def shrink(decision: Decision, options: Options) -> Verdict:
         verdict = with_later_results(task, excerpt.operations, verdict)
     if options.shrink and (verdict.counterexample.is_brief or not verdict.counterexample.core):
         verdict = cut_down_within(meter, _scope(task, found), verdict, model)
+    elif options.shrink and excerpt is None:
+        verdict = complete_steps(meter, _scope(task, found), verdict, model)
     if options.shrink:
         verdict = with_latest_write(task, verdict)
     return replace(verdict, shrinking_s=perf_counter() - started)

@@ -46,7 +46,19 @@ def _explain_violation(case: Case, verdict: NotLinearizable, unshrunk: Unshrunk 
                         unshrunk.task.meter = allowance
                     verdict = _with_smaller_core(case, verdict, unshrunk)
                 verdict = _with_origin(case, verdict)
+        if case.is_distrusted and (explaining.is_interrupted or not case.options.shrink):
+            verdict = _as_part(case, verdict)
         return doubts.of_class(case, verdict)
+
+
+def _as_part(case: Case, verdict: NotLinearizable) -> NotLinearizable:
+    """Without shrinking, the steps of a search only illustrate the violation."""
+    from gong.checker.linearizability.shrink.listed_steps import as_part
+
+    is_all = len(verdict.counterexample.timeline) == verdict.statistics.operations
+    if is_all or verdict.assumptions or case.options.consistency != "linearizable":
+        return verdict
+    return replace(verdict, counterexample=as_part(verdict.counterexample))
 
 
 def _with_smaller_core(case: Case, settled: NotLinearizable, unshrunk: Unshrunk) -> NotLinearizable:

@@ -48,6 +48,13 @@ def difference_among(
     return _with_sources(culprit, differences[0], part, proved=scalars(always))
 
 
+def difference_among_steps(culprit: Mention, states: Sequence[State]) -> Differs:
+    """Compare a result with the closest state that the other steps of its explanation allow."""
+    differences = _differences(culprit, states[:_STATES_MAX])
+    fewest = min(differences, key=lambda one: len(one.missing) + len(one.extra), default=None)
+    return Differs(culprit, fewest)
+
+
 def difference_in_part(
     culprit: Mention,
     states: Sequence[State],
@@ -65,6 +72,8 @@ def difference_in_part(
     proved = last.values if last is not None and is_entries else values
     is_size = last is not None and last.kind is PartKind.SIZE
     difference = next(iter(_differences(culprit, states)), None)
+    if difference is not None and not _is_about_keys(difference, culprit.action.output, parts):
+        difference = None
     is_whole_value = difference is not None and difference.expected in values and not is_size
     is_whole_value = is_whole_value and bool(parts)
     differs = _with_sources(
@@ -76,6 +85,18 @@ def difference_in_part(
         differs,
         part=_describe_part(parts, culprit.model),
         possible=tuple(dict.fromkeys(words)) if is_told else (),
+    )
+
+
+def _is_about_keys(difference: Difference, output: Value, parts: Sequence[Part]) -> bool:
+    """The closest order may also differ from a whole map in keys that the proof does not involve."""
+    keys = [one.values[0] for one in parts if one.kind is PartKind.KEY]
+    if not keys or not isinstance(output, Mapping):
+        return True
+    entries = [one for one in (*difference.missing, *difference.extra) if isinstance(one, Mapping)]
+    named = [*difference.place, *(name for entry in entries for name in entry)]
+    return any(key in named or str(key) in named for key in keys) or not any(
+        key in output or key in (_as_mapping(difference.expected) or ()) for key in keys
     )
 
 

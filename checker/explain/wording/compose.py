@@ -31,16 +31,17 @@ def explanation_of(
     The operations in `context` are listed too, although the finding does not mention them.
     """
     listed = [*mentions_in(finding), *mentions_in(scope), *context]
-    timeline = Timeline(listed, scope, shows_keys=isinstance(finding, ACROSS_KEYS))
+    culprit: Mention | None = getattr(finding, "culprit", None)
+    index = None if culprit is None else culprit.operation.index
+    timeline = Timeline(listed, scope, shows_keys=isinstance(finding, ACROSS_KEYS), culprit=index)
     anomaly, summary, reason = words_for(finding, timeline)
     on_key = "" if key is None else f" on key {show(key)}"
-    culprit: Mention | None = getattr(finding, "culprit", None)
     return Explanation(
         anomaly=anomaly,
         headline=f"{anomaly.capitalize()}{on_key}: {summary}.",
         steps=timeline.steps(),
         reason=sentences(reason, _hidden_difference(listed, timeline), *_limits(scope, timeline)),
-        culprit=None if culprit is None else culprit.operation.index,
+        culprit=index,
     )
 
 

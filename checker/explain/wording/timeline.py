@@ -14,6 +14,7 @@ from gong.checker.models.names import an_operation
 from gong.checker.models.swaps import Swapped
 from gong.checker.values import show
 from gong.history import Operation, Outcome, positions
+lazy from gong.checker.models.classes.model import class_model
 
 THEN: Final = "Then "
 """The opening of a step that started after the previous step had ended."""
@@ -33,7 +34,15 @@ _REFUSALS: Final = {
 class Timeline:
     """Numbers the operations of an explanation in the order in which they started."""
 
-    def __init__(self, mentions: Iterable[Mention], scope: Scope, *, shows_keys: bool) -> None:
+    def __init__(
+        self,
+        mentions: Iterable[Mention],
+        scope: Scope,
+        *,
+        shows_keys: bool,
+        culprit: int | None = None,
+    ) -> None:
+        """The result of the operation with the index `culprit` is shown even if it is null."""
         self.scope = scope
         self._shows_keys = shows_keys
         merged: dict[int, Mention] = {}
@@ -45,6 +54,8 @@ class Timeline:
                     there=tuple(dict.fromkeys((*first.there, *one.there))),
                     absent=tuple(dict.fromkeys((*first.absent, *one.absent))),
                 )
+        if culprit is not None:
+            merged[culprit] = structs.replace(merged[culprit], is_rejected=True)
         self._mentions = sorted(merged.values(), key=lambda one: one.operation.call)
         self._numbers = {one.operation.index: n for n, one in enumerate(self._mentions, start=1)}
 
@@ -108,7 +119,7 @@ def _event(one: Mention, shows_key: bool, *, is_first: bool, overlapped: range) 
         joint = "and" if len(overlapped) == 2 else "to"
         overlap = f"overlapped steps {overlapped[0]} {joint} {overlapped[-1]}"
     if not (is_failed or traits_of(model).has_common_operations or not defines(model, "describe")):
-        words = f"{model.describe(one.action)}{on_key}"  # the model has its own words
+        words = f"{_own_words(one)}{on_key}"
         return f"{words}, which {overlap}" if overlap else words
     request = _request(one)
     if request == operation.f:
@@ -122,6 +133,15 @@ def _event(one: Mention, shows_key: bool, *, is_first: bool, overlapped: range) 
     if overlapped:
         return f"{request}{on_key} started and later {result}"
     return f"{request}{on_key} {result if is_first else f'started and {result}'}"
+
+
+def _own_words(one: Mention) -> str:
+    """Return the model's description, with a null result that matters and that it has left out."""
+    model, action = one.model, one.action
+    words, own = model.describe(action), class_model(model)
+    matters = one.is_rejected if own is None else own.returns(action.f)
+    is_left_out = action.output is None and words == _request(one)
+    return f"{words} returned null" if matters and is_left_out else words
 
 
 def _request(one: Mention) -> str:

@@ -3,11 +3,10 @@
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final
 
 from gong.checker.explain.diagnosis import diagnose
 from gong.checker.explain.diagnosis.own_models import difference_among, difference_in_part
-from gong.checker.explain.explanation import Anomaly, Explanation
+from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import (
     LISTED_MAX,
     Counted,
@@ -27,6 +26,7 @@ from gong.checker.explain.wording import explanation_of
 from gong.checker.limits import LimitReached
 from gong.checker.linearizability.shrink import knowledge
 from gong.checker.linearizability.shrink.counting import effect
+from gong.checker.linearizability.shrink.listed_steps import BEGINNINGS, Draft
 from gong.checker.linearizability.shrink.shrinker import Core
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in, traits_of
@@ -36,14 +36,11 @@ from gong.checker.values import scalars, token
 from gong.checker.verdict import Counterexample
 from gong.history import Operation
 
-BEGINNINGS: Final = frozenset({Rule.AFTER, Rule.COUNTED})
-"""The shrinking rules that replace the start of a history with the state after one operation."""
-
 
 def explain_core(
     found: Counterexample, core: Core, model: Model, part: Sequence[Operation]
-) -> Explanation:
-    """Explain a core, of which `found` is the counterexample from before shrinking.
+) -> Draft | None:
+    """Explain a core, of which `found` is the counterexample from before shrinking. None keeps its explanation.
 
     A diagnosis comes first, so that a common bug has the same explanation whichever engine found it.
     Next is the finding of a specialised engine, if the core consists of the operations that it names.
@@ -59,7 +56,7 @@ def explain_core(
     with suppress(LimitReached):
         diagnosed = diagnose(part, model, (*core.operations, found.operation), unexplained)
         if diagnosed is not None:
-            return explanation_of(diagnosed, found.key)
+            return Draft(diagnosed)
     begun = [step.operation for step in core.steps if step.rule in BEGINNINGS]
     rules = {step.rule for step in core.steps}
     is_partial = Rule.UNOBSERVED in rules or (Rule.SETTLED in rules and Rule.COUNTED not in rules)
@@ -71,18 +68,16 @@ def explain_core(
     is_poorer = is_partial or (is_bare and not core.is_minimal)
     is_explained = is_engines or (is_poorer and found.operation == core.counterexample.operation)
     if is_explained and found.details is not None:  # the check of a prefix gives only a hint
-        return found.details
+        return None
     originals = {operation.index: operation for operation in part}
     # The core of a user's model often keeps bystanders, which would only distract from a known cause.
     is_relevant = traits_of(model).has_common_operations or not _names_its_cause(core.finding)
     is_listed = is_relevant and len(core.operations) <= LISTED_MAX
     context = [mention(originals[index], model) for index in core.operations if is_listed]
     if Rule.COUNTED in rules:
-        return explanation_of(_counted(core, model, part), found.key, context=context)
+        return Draft(_counted(core, model, part), context=context)
     finding = as_recorded(core.finding, originals)
-    return explanation_of(
-        finding, found.key, _scope(core, model, part, (finding, *context)), context
-    )
+    return Draft(finding, _scope(core, model, part, (finding, *context)), context)
 
 
 def with_faulty_writes(found: Counterexample, faulty: FaultyWrites) -> Counterexample:
@@ -104,7 +99,7 @@ def with_faulty_writes(found: Counterexample, faulty: FaultyWrites) -> Counterex
 
 def _of_own_model(
     found: Counterexample, core: Core, model: Model, part: Sequence[Operation]
-) -> Explanation | None:
+) -> Draft | None:
     """Say how the result differs from what a user's model expects, unless its states are easy to read."""
     finding, originals = core.finding, {operation.index: operation for operation in part}
     culprit = mention(originals[core.counterexample.operation], model)
@@ -132,9 +127,7 @@ def _of_own_model(
         about = [o.index for o in remaining if entries.intersection(scalars([o.value, o.output]))]
         listed += about[-LISTED_MAX:]
     context = [mention(originals[index], model) for index in listed]
-    return explanation_of(
-        differs, found.key, _scope(core, model, part, (differs, *context)), context
-    )
+    return Draft(differs, _scope(core, model, part, (differs, *context)), context)
 
 
 def _names_its_cause(finding: Finding) -> bool:

@@ -1,6 +1,6 @@
 """Shrink a counterexample to its core, and explain the violation in terms of that core."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final
@@ -14,15 +14,23 @@ from gong.checker.input.scope import without_annotations
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.per_key.one_key import check_key
+from gong.checker.linearizability.shrink import contradiction, faulty_writes
 from gong.checker.linearizability.shrink.core_explanation import (
-    BEGINNINGS,
     explain_core,
     with_faulty_writes,
 )
 from gong.checker.linearizability.shrink.deletions import apply
 from gong.checker.linearizability.shrink.explaining import current_explaining
 from gong.checker.linearizability.shrink.faulty_writes import find_faulty_writes
+from gong.checker.linearizability.shrink.listed_steps import (
+    BEGINNINGS,
+    Draft,
+    as_part,
+    shows_core,
+    with_contradiction,
+)
 from gong.checker.linearizability.shrink.shrinker import Core, shrink
+from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix, valid_prefix
 from gong.checker.linearizability.shrink.work import Facts, Work
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
@@ -47,6 +55,9 @@ _UPDATES_MAX: Final = 200
 
 _DESCRIBING_WORK: Final = 200_000
 """The work for comparing the culprit of a core with what a user's model expects."""
+
+_LISTING_WORK: Final = 200_000
+"""The work for a valid order before the culprit, if only the steps of the explanation need one."""
 
 _RECHECK_MAX: Final = 5_000
 _RECHECK_SHARE: Final = 10
@@ -86,8 +97,8 @@ def cut_down_within(
     """
     meter = check_meter.rest().allowing(SHRINKING_WORK_MAX)
     if meter.is_late():
-        return verdict
-    faulty = None
+        return verdict if is_built_in(model) else _as_part(verdict)
+    faulty, draft, prefix, part = None, None, None, list[Operation]()
     # `step` may fail in a state that a part of the history allows, but that no order reaches.
     with suppress(LimitReached, StepError, VariantError):
         with limited(meter):
@@ -96,10 +107,11 @@ def cut_down_within(
             culprit = verdict.counterexample.operation
             # Half is kept for a core if the verifier needs one, or if an excerpt makes it easy to find.
             keeps_half = not verdict.is_confirmed or verdict.counterexample.window
-            share = check_meter.part(2 if keeps_half else 1)
+            share = check_meter.part(2 if keeps_half else 1).allowing(faulty_writes.WORK_MAX)
             # The calls on other keys cannot be at fault, and would make each state large.
             own, _ = _on_own_key(part, verdict.counterexample, model)
-            faulty = find_faulty_writes(own, model, culprit, share)
+            prefix = valid_prefix(own, model, culprit, share, faulty_writes.WORK_MAX // 3)
+            faulty = None if prefix is None else find_faulty_writes(prefix, share)
         is_known = faulty is not None or verdict.is_confirmed
         is_explained = is_known and class_model(model) is not None
         work = _EXPLAINED_WORK_MAX if is_explained else SHRINKING_WORK_MAX
@@ -111,10 +123,51 @@ def cut_down_within(
             )
         elif not (verdict.is_confirmed and _stays_long(part, verdict.counterexample, model)):
             with limited(meter := check_meter.rest().allowing(work)):
-                verdict = _cut_down(part, verdict, model, meter, taken)
-    if faulty is None:
+                verdict, draft = _cut_down(part, verdict, model, meter, taken)
+    if faulty is not None:
+        found = with_faulty_writes(verdict.counterexample, faulty)
+        draft = draft if found is verdict.counterexample else Draft(faulty)
+        verdict = replace(verdict, counterexample=found)
+    if is_built_in(model):
         return verdict
-    return replace(verdict, counterexample=with_faulty_writes(verdict.counterexample, faulty))
+    return _with_contradiction(check_meter, verdict, draft, part, model, prefix=prefix)
+
+
+def complete_steps(
+    check_meter: Meter, operations: Iterable[Operation], verdict: NotLinearizable, model: Model
+) -> NotLinearizable:
+    """Add the missing steps to the explanation of a user's model, if an engine has already found the core."""
+    found = verdict.counterexample
+    if is_built_in(model) or shows_core(found):
+        return verdict
+    with suppress(LimitReached, StepError, VariantError), limited(check_meter.rest()):
+        part, model = _object_of(operations, found, model)
+        share = check_meter.rest().allowing(_LISTING_WORK)
+        prefix = valid_prefix(part, model, found.operation, share, _LISTING_WORK)
+        return _with_contradiction(check_meter, verdict, None, part, model, prefix=prefix)
+    return _as_part(verdict)
+
+
+def _with_contradiction(
+    check_meter: Meter,
+    verdict: NotLinearizable,
+    draft: Draft | None,
+    part: list[Operation],
+    model: Model,
+    *,
+    prefix: ValidPrefix | None,
+) -> NotLinearizable:
+    """This has its own work, because shrinking may have used up the allowance."""
+    meter = Meter(check_meter.budget, deadline=check_meter.deadline)
+    with suppress(LimitReached, StepError, VariantError):
+        with limited(meter.allowing(contradiction.WORK_MAX + _DESCRIBING_WORK + len(part))):
+            found = with_contradiction(verdict.counterexample, draft, part, model, prefix)
+        return replace(verdict, counterexample=found)
+    return _as_part(verdict)
+
+
+def _as_part(verdict: NotLinearizable) -> NotLinearizable:
+    return replace(verdict, counterexample=as_part(verdict.counterexample))
 
 
 def _on_own_key(
@@ -179,7 +232,7 @@ def _cut_down(
     model: Model,
     meter: Meter,
     taken: tuple[Step, ...],
-) -> NotLinearizable:
+) -> tuple[NotLinearizable, Draft | None]:
     found = verdict.counterexample
     if found.is_brief and not (found.window and len(part) > _RECHECK_MAX):
         found = _in_full(part, model, found, meter)
@@ -187,7 +240,7 @@ def _cut_down(
     own, to_own = _on_own_key(part, found, model)
     core = shrink(own, model, found, meter)
     if core is None:
-        return verdict
+        return verdict, None
     # It keeps the same elements, or fewer.
     if any(step.rule is Rule.ELEMENTS for step in core.steps):
         taken = tuple(step for step in taken if step.rule is not Rule.ELEMENTS)
@@ -197,7 +250,9 @@ def _cut_down(
     ):  # shrinking may have used up the allowance, and must not have been in vain
         meter = Meter(meter.budget, deadline=meter.deadline).allowing(_DESCRIBING_WORK + len(part))
     with limited(meter):
-        return replace(verdict, counterexample=_with_core(found, core, model, part))
+        draft = explain_core(found, core, model, part)
+        found = found if draft is None else found.explained(draft.worded(found.key))
+    return replace(verdict, counterexample=_with_core(found, core)), draft
 
 
 def _in_full(
@@ -210,14 +265,12 @@ def _in_full(
     return replace(found.counterexample, rule=found.rule) if isinstance(found, Refuted) else brief
 
 
-def _with_core(
-    found: Counterexample, core: Core, model: Model, part: Sequence[Operation]
-) -> Counterexample:
+def _with_core(found: Counterexample, core: Core) -> Counterexample:
     key = Step(rule=Rule.KEY, operation=found.operation, key=found.key)
     begun = [step.operation for step in core.steps if step.rule in BEGINNINGS]
     shown = {*core.operations, *(index for index in begun[-1:] if index is not None)}
     return replace(
-        found.explained(explain_core(found, core, model, part)),
+        found,
         operation=core.counterexample.operation,
         operations=tuple(sorted(shown)),
         core=core.operations,

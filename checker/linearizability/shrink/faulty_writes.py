@@ -19,26 +19,26 @@ from gong.checker.budget import Meter
 from gong.checker.errors import ModelError
 from gong.checker.explain.diagnosis.own_models import closest_difference
 from gong.checker.explain.findings import Fault, FaultyWrites, Mention, mention, unknown_updates
-from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.linearizability.per_key.one_key import search_key
-from gong.checker.linearizability.search.general import OutOfBudget
 from gong.checker.linearizability.search.lowering import NativeResult, lower, native_search, run
 from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.model import ILLEGAL, UNKNOWN, Model, Restarted, State
+from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix, until, without_result
+from gong.checker.model import ILLEGAL, Model, Restarted, State
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 from gong.checker.support.distance import Distance
 from gong.checker.values import scalars
-from gong.history import Operation, Outcome
+from gong.history import Operation
 from gong.history.ranks import with_distinct_ranks
 
-_WORK_MAX: Final = 6_000_000
-"""The work for everything. The first order may take a third."""
+WORK_MAX: Final = 6_000_000
+"""The work for everything, including the valid order. Its search may take a third."""
 
 _SEARCH_WORK: Final = 50_000
 """The work of each of the two searches for a hypothesis. A right one rarely needs more, but a wrong one uses it all.
 
-All hypotheses together must stay well below `_WORK_MAX`, or no work is left to compare them.
+All hypotheses together must stay well below `WORK_MAX`, or no work is left to compare them.
 """
 
 _LIKELIEST: Final = 3
@@ -91,63 +91,21 @@ class _Outcome(NamedTuple):
     """The rank of the first response that remains unexplained."""
 
 
-def find_faulty_writes(
-    part: Sequence[Operation], model: Model, culprit: int, meter: Meter
-) -> FaultyWrites | None:
-    """Return the best hypotheses for a violation at the operation with the index `culprit`, if there are any."""
-    meter = meter.allowing(_WORK_MAX)
+def find_faulty_writes(prefix: ValidPrefix, meter: Meter) -> FaultyWrites | None:
+    """Return the best hypotheses for the violation that follows a valid order, if there are any."""
     with suppress(LimitReached, ModelError), limited(meter):
-        stuck = next(one for one in part if one.index == culprit)
-        for _ in range(_SHOWN_MAX):  # the culprit of a search need not be the first
-            found = _search(_until(part, stuck.return_ or 0), model, meter, _WORK_MAX // 3)
-            if isinstance(found, Accepted):
-                return _Experiments(part, model, stuck, found.order, meter).best()
-            if not isinstance(found, Refuted):
-                break
-            stuck = next(one for one in part if one.index == found.counterexample.operation)
+        return _Experiments(prefix, meter).best()
     return None
 
 
-def _search(
-    operations: list[Operation], model: Model, meter: Meter, work: int
-) -> Accepted | Refuted | OutOfBudget:
-    return search_key(operations, model, meter.allowing(work))[1]
-
-
-def _without_result(operation: Operation) -> Operation:
-    return replace(operation, outcome=Outcome.UNKNOWN, return_=None, output=None)
-
-
-def _until(part: Sequence[Operation], end: float) -> list[Operation]:
-    """Return the history as it was just before this rank."""
-    return [
-        one if one.return_ is None or one.return_ < end else _without_result(one)
-        for one in watched(part)
-        if one.call < end
-    ]
-
-
 class _Experiments:
-    def __init__(
-        self,
-        part: Sequence[Operation],
-        model: Model,
-        culprit: Operation,
-        order: Sequence[int],
-        meter: Meter,
-    ) -> None:
+    def __init__(self, prefix: ValidPrefix, meter: Meter) -> None:
+        part, model, culprit = prefix.part, prefix.model, prefix.culprit
         self._part, self._model, self._culprit, self._meter = part, model, culprit, meter
         self._end = culprit.return_ or 0
         self._comparisons, self._distance = Comparisons(model), Distance(())
-        known = {one.index: one for one in _until(part, self._end)}
-        self._order = [known[index] for index in order if index != culprit.index]
-        self._actions = [model.action(one) for one in self._order]
-        self._states = [model.initial]
-        for at in range(len(self._order)):
-            self._states.append(self._forced(self._states[-1], at)[0])
-        before = [at for at, one in enumerate(self._order) if (one.return_ or inf) < culprit.call]
-        self._first = max(before, default=-1) + 1
-        """The first position at which the culprit can take effect."""
+        self._order, self._actions, self._states = prefix.order, prefix.actions, prefix.states
+        self._first, self._forced = prefix.first, prefix.forced
         later = sorted(o.return_ for o in part if o.return_ is not None and o.return_ >= self._end)
         self._horizon = later[: _AFTER + 1][-1]
         self._by_index = {one.index: one for one in part}
@@ -207,7 +165,10 @@ class _Experiments:
         )
         explained = [one for one in completed if (one.return_ or 0) < reach]
         rejected = replace(mention(culprit, model), is_rejected=True)
-        at = chosen[0].position
+        at, write = chosen[0].position, chosen[0].writes[0].index
+        # Before the write, the result may differ in entries that have nothing to do with it.
+        written = (at + 1 for at, one in enumerate(self._order) if one.index == write)
+        start = max(self._first, next(written, 0))
         faults = (
             Fault(
                 mention(self._by_index[one.writes[0].index], model),
@@ -220,7 +181,7 @@ class _Experiments:
             rejected,
             tuple(faults),
             closest_difference(
-                rejected, self._states[self._first :] if at is None else [self._states[at]]
+                rejected, self._states[start:] if at is None else [self._states[at]]
             ),
             later_count=len(explained) - 1,
             seen_later=mention(completed[len(explained)], model) if is_stale else None,
@@ -246,17 +207,6 @@ class _Experiments:
         return found
 
     # Replays
-
-    def _forced(self, state: State, at: int) -> tuple[State, bool]:
-        """Return the state after an operation of the order, whatever it returns, and whether its result fits."""
-        action = self._actions[at]
-        with suppress(ModelError):  # the model need not expect this state
-            if (after := self._model.after(state, action)) is not ILLEGAL:
-                return after, True
-            if self._states[at + 1 : at + 2] != [self._states[at]]:
-                after = self._model.after(state, replace(action, output=UNKNOWN))
-                return state if after is ILLEGAL else after, False
-        return state, False
 
     def _gap(self, states: Sequence[State]) -> tuple[float, list[object]]:
         """Estimate how far the culprit's result is from the closest state, and return what those expect.
@@ -334,7 +284,7 @@ class _Experiments:
     def _ranked(self) -> list[_Hypothesis]:
         _, usual = self._gap(self._states[self._first :])
         scores: dict[tuple[int, bool], tuple[tuple[float, ...], _Hypothesis]] = {}
-        with suppress(LimitReached), limited(self._meter.allowing(_WORK_MAX // 4)):
+        with suppress(LimitReached), limited(self._meter.allowing(WORK_MAX // 4)):
             for hypothesis, start, state in self._changes():
                 if (replayed := self._replayed(start, state)) is None:
                     continue
@@ -347,7 +297,7 @@ class _Experiments:
                     position = None if gap else max(start, self._first) + len(expected)
                     scores[name] = score, hypothesis._replace(position=position)
         scored = []
-        with suppress(LimitReached), limited(self._meter.allowing(_WORK_MAX // 8)):
+        with suppress(LimitReached), limited(self._meter.allowing(WORK_MAX // 8)):
             for pair in self._rollbacks():
                 scored.append(pair)  # noqa: PERF402 - a limit keeps those so far
         rollbacks = [one for _, one in sorted(scored, key=lambda pair: pair[0])]
@@ -366,7 +316,7 @@ class _Experiments:
         for one in self._part:
             if one.call < self._end <= (one.return_ or 0) and one.index not in placed:
                 with suppress(ModelError):
-                    after = self._model.after(state, self._model.action(_without_result(one)))
+                    after = self._model.after(state, self._model.action(without_result(one)))
                     if after is not ILLEGAL and after != state:
                         yield _Hypothesis((one,), is_repeated=True)
 
@@ -384,14 +334,12 @@ class _Experiments:
         if hypothesis is not None and hypothesis.rollback is not None:
             state, cut = self._states[hypothesis.rollback[0]], hypothesis.rollback[1]
         settled, changed = {one.index for one in self._order[:cut]}, {one.index for one in writes}
-        window = [o for o in _until(self._part, self._horizon + 1) if o.index not in settled]
+        window = [o for o in until(self._part, self._horizon + 1) if o.index not in settled]
         if hypothesis is None:
-            window = [_without_result(one) if one.index in changed else one for one in window]
+            window = [without_result(one) if one.index in changed else one for one in window]
         elif hypothesis.is_repeated:
             index = max(self._by_index) + 1
-            window = with_distinct_ranks(
-                [*window, replace(_without_result(writes[0]), index=index)]
-            )
+            window = with_distinct_ranks([*window, replace(without_result(writes[0]), index=index)])
         else:
             window = [one for one in window if one.index not in changed]
         stuck = _first_unexplained(window, Restarted(self._model, state), self._meter, work)
@@ -408,7 +356,7 @@ def _first_unexplained(
         plain = run(native, problem.table, lower(problem), share, look_ahead=False)
         if isinstance(plain, NativeResult):
             return None if plain.status == "found" else problem.operations[plain.event].index
-    found = _search(window, model, meter, work)
+    _, found = search_key(window, model, meter.allowing(work))
     if isinstance(found, Refuted):
         return found.counterexample.operation
     if isinstance(found, Accepted):

@@ -10,6 +10,7 @@ from collections.abc import Callable, Hashable
 from msgspec import Struct
 
 from gong.checker.explain.findings import (
+    LISTED_MAX,
     Finding,
     Mention,
     MissingAppend,
@@ -150,7 +151,9 @@ class Evidence:
         elif len(nodes) == 1:
             found = WrittenLater(self._mention(early), value, self._mention(late))
         else:
-            found = RealTimeInversion(precedence(early, late, self._model))
+            links = [*(writers if len(writers) <= LISTED_MAX else ()), *_showing(nodes)]
+            shown_by = tuple(map(self._mention, links))
+            found = RealTimeInversion(precedence(early, late, self._model), shown_by)
         evidence = [*writers, late, early, *_showing(nodes)]
         return refuted("chain inversion", culprit, evidence, found)
 

@@ -1,5 +1,7 @@
 """The explanation for a user's model shows the write that was lost or repeated."""
 
+import re
+
 import pytest
 
 import gong
@@ -35,8 +37,10 @@ def counterexample(kind, *rows):
 
 
 def explained(kind, *rows):
+    """Return the anomaly, and the operations that the sentences refer to."""
     found = counterexample(kind, *rows)
-    return found.anomaly, [step.operation for step in found.details.steps]
+    numbers = re.findall(r"[Ss]tep (\d+)", f"{found.details.headline} {found.details.reason}")
+    return found.anomaly, sorted({found.timeline[int(n) - 1].operation for n in numbers})
 
 
 ADDS = [("add", ["a", amount], None) for amount in (1, 10, 100)]

@@ -5,6 +5,7 @@ import random
 import pytest
 from msgspec.structs import replace
 
+import gong
 from gong.checker import CheckerError, Invalid, Valid
 from gong.checker.formal import check
 from gong.checker.models.isolation import LEVEL_NAMES
@@ -51,6 +52,11 @@ def test_a_missing_row_is_a_violation():
     verdict = certified(written("w x 1", "r x nil"), FROM_ZERO, "read-uncommitted")
     assert "T1 read nil from key" in verdict.counterexample.explanation
     assert "Every key starts at 0." in verdict.counterexample.explanation
+
+
+def test_reads_of_the_initial_value_alone_prove_nothing():
+    history = written("r x 0, w x 1", "r y 0", "r x 0")
+    assert gong.check(history, FROM_ZERO, consistency="serializable").outcome == "undecided"
 
 
 def test_a_certificate_proves_nothing_for_another_initial_value():

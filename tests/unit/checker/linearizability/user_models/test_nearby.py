@@ -182,7 +182,7 @@ def test_a_violation_that_is_neither_confirmed_nor_shrunk_has_a_certificate(monk
 
 @pytest.mark.slow
 def test_an_excerpt_is_explained_although_its_check_takes_much_of_the_allowance(monkeypatch):
-    def use_up(_part, _model, _culprit, meter):
+    def use_up(_prefix, meter):
         while not meter.spend(100):
             pass
 
