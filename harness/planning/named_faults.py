@@ -61,33 +61,20 @@ def nemesis_with(required: Sequence[Kind], options: RunOptions) -> tuple[str, ..
 
 @dataclass(slots=True)
 class NamedFaults:
-    """How far a search has come with its named faults."""
+    """Which of its named faults a search has given to a run."""
 
-    _outcomes: dict[str, set[str]] = field(default_factory=dict)
-    """For each fault, the outcomes of the runs that had it."""
+    had_run: dict[str, bool] = field(default_factory=dict)
+    """For each fault, whether a run with it has finished."""
     _lost_runs: int = 0
     """The runs that have ended without a record of their choices."""
 
-    def add(self, choices: Mapping[str, bool], outcome: str) -> None:
+    def add(self, choices: Mapping[str, bool]) -> None:
         """Count a run that has drawn its own options."""
         self._lost_runs += not choices
         for name, is_taken in by_subject(choices).get(NAMED, {}).items():
-            outcomes = self._outcomes.setdefault(name, set())
-            if is_taken:
-                outcomes.add(outcome)
+            self.had_run[name] = is_taken or self.had_run.get(name, False)
 
     @property
     def had_their_runs(self) -> bool:
         """Whether the search may end. It does not wait for a fault whose run may have been lost."""
-        return sum(not outcomes for outcomes in self._outcomes.values()) <= self._lost_runs
-
-    def why_untested(self) -> str | None:
-        """Return the reason for which the search cannot pass, if there is one."""
-        names = [name for name, outcomes in self._outcomes.items() if "passed" not in outcomes]
-        if not names:
-            return None
-        advice = "" if self.had_their_runs else "; search for longer"
-        return (
-            f"too quiet: --faults names {', '.join(names)}, which no run with a verdict has "
-            f"tested{advice}"
-        )
+        return sum(not had for had in self.had_run.values()) <= self._lost_runs

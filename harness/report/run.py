@@ -30,7 +30,7 @@ _OF_OWN_STORE: Final = frozenset({"protocol", "shards", "coordination", "tls"})
 _SHOWN_ELSEWHERE: Final = frozenset(
     {"counterexample", "anomalies", "check", "coverage", "errors", "calls", "story", "cause"}
     | {"failures", "faults_skipped", "warnings", "notes", "suspected"}
-    | {"layout", "faults_postponed", "failovers", "violated_keys", "partitions"}
+    | {"layout", "faults_postponed", "failovers", "violated_keys", "partitions", "rows"}
 )
 _UNFINISHED: Final = {
     "outcome": UNFINISHED,

@@ -90,6 +90,11 @@ class KnownFailures:
                 self._refuse(each)
         return conclusion.with_notes(self._notes(conclusion))
 
+    def is_declared(self, doubt: Finding) -> bool:
+        """Return whether the user or the adapter has declared a doubt."""
+        declarations = (*self._declarations(), *declarations_in(self.of_adapter))
+        return declaration_for(doubt, declarations, after=self._is_after) is not None
+
     def _left_untested(self) -> Iterator[Finding]:
         """Yield what an accepted violation has kept the run from checking."""
         if self.accepted and self.run.observed.streaming.alarm:

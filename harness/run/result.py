@@ -15,6 +15,7 @@ from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
+from gong.harness.run.rows import CheckState, Row
 from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.failovers import Failover
@@ -28,7 +29,6 @@ CODES: Final[Mapping[Outcome, ExitCode]] = {
 """The exit status of each outcome, from the worst to the best."""
 VIOLATED: Final = ("not-linearizable", "invalid")
 """The verdicts on a history that violates its guarantee."""
-type CheckState = Literal["passed", "failed", "skipped"]
 
 
 _PRINTED: Final = {
@@ -290,6 +290,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     checks: dict[str, CheckState] = {}
     """The model, the invariants, the operations, the commands and the `always` assertions that the
     run has checked or has had to skip, each with "passed", "failed" or "skipped"."""
+    rows: list[Row] = []
+    """Each thing that was due, and whether it was done. A search adds these up. Their form may change."""
     satisfied: list[str] = []
     unsatisfied: list[str] = []
     """The messages of the servers' known `sometimes` and `reachable` assertions that the run did

@@ -25,10 +25,10 @@ from gong.harness.planning.declarations import Declared
 from gong.harness.planning.options import PartialOptions, RunOptions, Stage
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.recipes.servers import FOR_PROTOCOLS
-from gong.harness.run.checks.evidence import Evidence
 from gong.harness.run.checks.findings import Check, EndedRun
 from gong.harness.run.observations import Observed, Progress, Remarks
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Row
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.definition import Test
@@ -263,7 +263,7 @@ class SystemFactory(ABC):
         """Return what `checks` and `complete` need to know about the run, as JSON values."""
         return None
 
-    def evidence(self, run: EndedRun) -> Iterable[Evidence]:
+    def evidence(self, run: EndedRun) -> Iterable[Row]:
         """Return what has become of the checks that only this kind of system has."""
         del run
         return ()

@@ -32,15 +32,6 @@ def ruled_out_line(ruled_out: Mapping[str, str], *, is_whole: bool) -> str:
     )
 
 
-def skipped_in_search(result: RunResult) -> dict[str, str]:
-    """Return the faults that a run has left out, except those that just wait for a later run."""
-    return {
-        name: why
-        for name, why in result.faults_skipped.items()
-        if not (name in result.faults_postponed and f"{FAULT}: {name}" in result.choices)
-    }
-
-
 def _first_recipes(recipes: Sequence[str]) -> str:
     if not (more := len(recipes[_RECIPES_MAX:])):
         return ", ".join(recipes)

@@ -41,7 +41,7 @@ from gong.harness.report import linearization
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect
-from gong.harness.run.checks.evidence import evidence_of, skipped_checks, states_of
+from gong.harness.run.checks.evidence import evidence_of
 from gong.harness.run.checks.failovers import with_elections
 from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.history import budget_of, check_run, model_used
@@ -52,6 +52,7 @@ from gong.harness.run.known_failures import KnownFailures
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FailFast, Latency, Layout, RunResult, Violation
+from gong.harness.run.rows import Due, Row, findings_of, states_of
 from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored import observations
 from gong.harness.run.stored.changes import as_shrunk, is_shrunk
@@ -145,15 +146,19 @@ def _judge(
 
         found += check_images(run.system.images, is_replay=setting.original is not None)
     found += check_judged(history, verdict, known.account)
-    evidence = [*evidence_of(ended, found), *run.system.evidence(ended)]
-    found += skipped_checks(evidence, ended.level_of_gap)
-    conclusion = known.conclusion(_quoting(each, observed) for each in found)
+    found += [*evidence_of(ended, found), *run.system.evidence(ended)]
+    rows = [each for each in found if isinstance(each, Row)]
+    checks = states_of(rows, Due.CHECK)
+    if ended.is_in_search:
+        found, rows = _left_to_the_search(found, known)
+    conclusion = known.conclusion(_quoting(each, observed) for each in findings_of(found))
     errors = error_groups(history.operations)
     has_tracebacks = any(each.pattern in observed.ends.tracebacks for each in errors)
     result = replace(
         _with_figures(_result_of(conclusion, verdict), ended),
         consistency=ended.checked.guarantee,
-        checks=states_of(evidence),
+        checks=checks,
+        rows=rows,
         run=str(directory.path),
         tested=run.system.describe(options),
         known_failures=known.accepted,
@@ -180,6 +185,26 @@ def _judge(
     if result.outcome != "passed":
         result = _with_leads(result, ended)
     return ended, run.system.complete(ended, result)
+
+
+def _left_to_the_search(
+    reported: list[Finding | Row], known: KnownFailures
+) -> tuple[list[Finding | Row], list[Row]]:
+    """Return what a run of a search concludes from, and the rows that the search gets.
+
+    A miss is only a note of the run. If it is declared, the run accepts it, because only the run knows
+    after which fault it came.
+    """
+    own, rows = list[Finding | Row](), list[Row]()
+    for each in reported:
+        if isinstance(each, Finding) or (
+            each.is_required and any(map(known.is_declared, findings_of([each])))
+        ):
+            own.append(each)
+        else:
+            own.append(replace(each, is_required=False))
+            rows.append(each)
+    return own, rows
 
 
 def _ended_run(

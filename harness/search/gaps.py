@@ -1,10 +1,10 @@
-"""Leave a search undecided if it has not tested what the user asked for."""
+"""Conclude a search from the run that decides it, if any, and from what the search has not tested."""
 
-import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
+from gong.conclusion import conclude
 from gong.findings import Finding, Kind, Level
 from gong.harness.run.declarations import declarations_in
 from gong.harness.run.result import KnownFailure, RunResult
@@ -12,34 +12,43 @@ from gong.harness.run.result import KnownFailure, RunResult
 
 def gap(kind: Kind, text: str, subject: str = "") -> Finding:
     """Return a finding which says that the whole search has not tested something."""
-    return Finding(level=Level.INCONCLUSIVE, kind=kind.value, subject=subject, text=text)
+    return Finding(Level.INCONCLUSIVE, text, kind=kind, subject=subject)
 
 
 def hint(text: str) -> Finding:
     """Return a note of a search that even a short summary has."""
-    return Finding(level=Level.NOTE, kind=Kind.HINT, text=text)
+    return Finding(Level.NOTE, text, kind=Kind.HINT)
 
 
-def declaration_for(found: Finding, declared: Sequence[str]) -> str | None:
-    """Return the value of `--known-failure` that accepts a gap. No single fault explains one."""
-    for each in declarations_in(declared):
-        if found.kind in each.anomalies and not each.faults and re.search(each.pattern, found.text):
-            return each.given
-    return None
+def with_gaps(
+    result: RunResult, gaps: Iterable[Finding], declared: Sequence[str] = ()
+) -> RunResult:
+    """Add gaps to the result of a search, and conclude it again.
+
+    The declarations apply only to the gaps, because a run has already accepted what it could.
+    """
+    own = conclude(() if result.outcome == "failed" else gaps, declarations_in(declared))
+    conclusion = conclude([*why_no_pass(result), *own.findings])
+    deciding = conclusion.deciding
+    first = [each for each in own.findings if each is deciding]
+    later = [each for each in own.findings if each is not deciding]
+    is_void = any(conclusion.is_verdict_void or each.kind is Kind.NOT_CHECKED for each in first)
+    known = (
+        KnownFailure(declaration=declaration.given, anomaly=each.kind, text=each.text)
+        for declaration, each in own.accepted
+    )
+    return replace(
+        result,
+        outcome=conclusion.outcome,
+        reason=conclusion.reason,
+        verdict="undecided" if is_void else result.verdict,
+        known_failures=[*result.known_failures, *known],
+    ).with_findings(each.stored() for each in (*first, *result.findings, *later))
 
 
-def with_gaps(result: RunResult, gaps: Iterable[Finding], declared: Sequence[str]) -> RunResult:
-    """Add gaps to the result of a search. It is undecided unless the test has declared them all."""
-    if result.outcome == "failed":
-        return result
-    found, known = [], []
-    for each in gaps:
-        if given := declaration_for(each, declared):
-            known.append(KnownFailure(declaration=given, anomaly=each.kind, text=each.text))
-        found.append(replace(each, level=Level.NOTE) if given else each)
-    result = replace(result, known_failures=[*result.known_failures, *known])
-    if result.outcome == "passed" and (left := [each for each in found if each.level != "note"]):
-        is_quiet = left[0].kind in {Kind.TOO_QUIET, Kind.NO_SUCCESS}
-        verdict = "undecided" if is_quiet else result.verdict
-        result = replace(result, outcome="undecided", verdict=verdict, reason=left[0].text)
-    return result.with_findings([*result.findings, *found])
+def why_no_pass(result: RunResult) -> Iterator[Finding]:
+    """Yield the finding that has decided a result, with the result's reason as its text."""
+    if result.outcome != "passed":
+        level = Level.FAILURE if result.outcome == "failed" else Level.INCONCLUSIVE
+        found = (each for each in result.findings if each.level.outcome == result.outcome)
+        yield replace(next(found, Finding(level, kind=Kind.CUT_SHORT)), text=result.reason or "")

@@ -3,7 +3,6 @@
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from math import ceil, inf
 from typing import Final
 
 from gong.findings import Kind
@@ -16,9 +15,6 @@ from gong.harness.search.retries import Retry
 from gong.harness.search.tally import Tally
 
 _FOLDER: Final = "failures"
-_LONGER: Final = 4
-_MARGIN: Final = 1.25
-_LIMIT_MIN_S: Final = 120
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,6 +37,7 @@ class CommandLine:
         if result.outcome == "passed":
             return self._after_fix(checked) if checked and checked.scenario.anomaly else None
         kinds = [each.kind for each in result.findings if each.level != "note"]
+        lacks_time |= Kind.MISSED_ESSENTIAL in kinds and tally.owes_essentials
         if lacks_time or kinds == [Kind.INCOMPLETE_ROUNDS]:
             return self._longer(tally)
         if checked and not (tally.problem or result.findings_of("suspect")) and result.ok:
@@ -66,18 +63,8 @@ class CommandLine:
         return shlex.join([*words, *(["--failures", self.failures] if self.failures else [])])
 
     def _longer(self, tally: Tally, shortfall: float = 1) -> str:
-        factor = max(_LONGER, _MARGIN * shortfall)
-        limits = {
-            self._time_flag: (tally.limit_s, tally.seconds),
-            "--cpu": (tally.cpu_limit_s, tally.meter.total_s()),
-        }
-        return self._with(
-            {
-                flag: f"{ceil(max(_LONGER * limit_s, factor * used_s, _LIMIT_MIN_S) / 60)}m"
-                for flag, (limit_s, used_s) in limits.items()
-                if limit_s < inf
-            }
-        )
+        limits, flags = tally.longer_limits(shortfall), {"--time": self._time_flag}
+        return self._with({flags.get(flag, flag): value for flag, value in limits.items()})
 
     @property
     def _time_flag(self) -> str:

@@ -2,19 +2,17 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
 from msgspec.structs import replace
 
-from gong.findings import Finding, Kind, Level
+from gong.findings import Column, Finding, Level
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.result import RunResult
 from gong.harness.search.gaps import hint
 
-_WITHOUT_EXAMPLE: Final = (Kind.FAULT_GAP, Kind.TOO_QUIET)
-"""These only say what a run has not tested, so its directory would show nothing more."""
 _SHOWN_MAX: Final = 5
 """A search lists so many reasons for undecided runs, so many notes, and all that is untested."""
 
@@ -39,8 +37,7 @@ class Remarks:
         """Count findings of a run, which may become the example of some."""
         candidates = {}
         for found in findings:
-            is_worth_keeping = result.run and not found.untested
-            is_worth_keeping = is_worth_keeping and found.kind not in _WITHOUT_EXAMPLE
+            is_worth_keeping = result.run and needs_example(found)
             candidates[_key(found)] = _Example(found, result if is_worth_keeping else None)
         self._counts.update(candidates.keys())
         for key, example in candidates.items():
@@ -48,11 +45,6 @@ class Remarks:
                 self._examples[key] = example
         for key in self._examples.keys() - self._shown():
             self._examples[key].run = None  # this bounds the space on the disk
-
-    def forget(self, is_disproved: Callable[[Finding], bool]) -> None:
-        """Remove the findings that another run has disproved."""
-        for key in [key for key, each in self._examples.items() if is_disproved(each.found)]:
-            del self._counts[key], self._examples[key]
 
     def _shown(self) -> list[_Key]:
         undecided, notes, untested = list[_Key](), list[_Key](), list[_Key]()
@@ -78,6 +70,11 @@ class Remarks:
         if rare := [self._examples[key].found for key in self._counts if key not in shown]:
             more = count_of(len(rare), "rarer message")
             yield hint(f"the runs had {more}, such as: {rare[0].text}")
+
+
+def needs_example(found: Finding) -> bool:
+    """Return whether the directory of a run can show more than its finding says."""
+    return not found.untested and found.kind not in Column.NO_EXAMPLE.kinds
 
 
 def _key(found: Finding) -> _Key:

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.findings import Finding, Kind
+from gong.findings import Column, Finding, Kind
 from gong.harness.diagnosis.recurrence import RUNS_MIN, Recurrence
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
@@ -24,8 +24,6 @@ _RUNS_PER_REACH: Final = 3
 _STORED_RUNS_MIN: Final = 6
 """A search tries a stored failure so often before it says that the steps are not reached."""
 _NAMES_SHOWN: Final = 5
-_OF_THE_LOAD: Final = frozenset({Kind.UNEXPLAINED_REPLY, Kind.NEVER_WORKED, Kind.NO_FAILOVER})
-"""The doubts that a lack of requests can cause. If one is real, the runs with the full load have it too."""
 
 
 def first_names(names: Sequence[str]) -> str:
@@ -36,7 +34,7 @@ def first_names(names: Sequence[str]) -> str:
 
 def _has_doubts_of_load(result: RunResult) -> bool:
     doubts = {each.kind for each in result.findings_of("suspect")}
-    return result.outcome == "undecided" and bool(doubts) and doubts <= _OF_THE_LOAD
+    return result.outcome == "undecided" and bool(doubts) and doubts <= Column.OF_LOAD.kinds
 
 
 @dataclass(slots=True)

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from itertools import count
+from math import inf
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +15,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.conclusion import declaration_for
 from gong.findings import Finding, Kind
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
@@ -22,11 +24,12 @@ from gong.harness.files.scratch import scratch_directory
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.groups import OF_THREADS
 from gong.harness.report import write_run_report
+from gong.harness.run.declarations import declarations_in
 from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.references import UNNAMED
-from gong.harness.search.gaps import declaration_for, gap, hint, with_gaps
+from gong.harness.search.gaps import gap, hint, with_gaps
 from gong.harness.search.next_command import CommandLine
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
@@ -121,7 +124,7 @@ class Search:
             for example in tally.examples() if deciding is None else ():
                 places[example.run] = str(self._move(example, folder, is_latest=False).run)
                 write_run_report(Path(places[example.run]))
-        gaps = [*tally.gaps()] if deciding is None else []
+        gaps = [*tally.gaps(places)] if deciding is None else []
         result = self._concluded(tally.result(deciding, places), gaps)
         if self.command_line is None:
             return result
@@ -182,6 +185,8 @@ class Search:
         tally = self.tally
         if not tally.runs:
             advice = f"raise {self._limit}"
+            if higher := tally.longer_limits().get(self._limit):
+                advice += f" to {higher}"
             if self.trial.is_virtual:
                 advice += (
                     ". If the server wakes up very often, virtual time is costly; lengthen its "
@@ -197,8 +202,15 @@ class Search:
 
     async def _wait_needed(self) -> None:
         """Wait while the runs in progress may suffice for the last round."""
-        while self.tally.rounds and not self.tally.rounds.needs_run:
+        while self.tally.rounds and (not self.tally.rounds.needs_run or self._spares_cpu):
             await self._run_ended.wait()
+
+    @property
+    def _spares_cpu(self) -> bool:
+        """Whether the essentials are in progress. On many cores, other runs would use up their CPU time."""
+        tally = self.tally
+        essentials = tally.rounds.essentials if tally.rounds and tally.owes_essentials else None
+        return tally.cpu_limit_s < inf and essentials is not None and essentials.running > 0
 
     def _has_finished_rounds(self) -> bool:
         """The runs that are still in progress may fail, so the search waits for them."""
@@ -290,6 +302,8 @@ class Search:
         if self.checked:
             return self.checked.had_its_chance
         retries, tally = self.trial.retries, self.tally
+        if tally.limit_s <= _TOKEN_LIMIT_S and tally.owes_essentials:
+            return False
         has_new_run = tally.runs > sum(each.outcomes.total() for each in retries)
         return has_new_run and tally.named.had_their_runs and not any(r.needs_run for r in retries)
 
@@ -365,8 +379,8 @@ class Search:
             ruled_out=self.trial.ruled_out | dict.fromkeys(useless, "the server's single thread"),
             machine_limits=self.trial.machine.described(is_bypassed=bool(self._bypassed_faults)),
         )
-        unexpected = (each for each in gaps if not declaration_for(each, self.trial.known_doubts))
-        gaps = [*self.trial.gaps, *unexpected]
+        expected = declarations_in(self.trial.known_doubts)
+        gaps = [*self.trial.gaps, *(each for each in gaps if not declaration_for(each, expected))]
         for retry in self.trial.retries if result.outcome != "failed" else ():
             if retry.times_reached:
                 said = (f"{retry.source}:", *retry.replacements(), retry.evidence())
@@ -424,11 +438,7 @@ class Search:
             return replace(result, answer="\n".join(lines)) if is_passed else result
         answer = "This shows no fix. Search for longer, or start a new search."
         missed = gap(Kind.NOT_CHECKED, checked.why_untested())
-        if result.findings_of("suspect"):  # a sign of a defect matters more than a missed step
-            return replace(result, answer=answer).with_findings([*result.findings, missed])
-        return replace(
-            result, outcome="undecided", verdict="undecided", reason=missed.text, answer=answer
-        ).with_findings([missed, *result.findings])
+        return replace(with_gaps(result, [replace(missed, comes_first=True)]), answer=answer)
 
     def _move(self, result: RunResult, folder: Path, *, is_latest: bool = True) -> RunResult:
         """Move a run directory from `folder` into `out`, and correct the paths in its result."""

@@ -3,17 +3,19 @@
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from math import inf
+from math import ceil, inf
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from msgspec.structs import replace
 
-from gong.findings import Finding, Kind, Level
+from gong.conclusion import conclude
+from gong.findings import Column, Finding, Kind, Level
 from gong.harness.diagnosis.fingerprint import Fingerprint
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
 from gong.harness.planning.costs import Usage, costs_of
+from gong.harness.planning.essentials import subject_of
 from gong.harness.planning.memory import (
     LENGTHENED,
     RECIPE,
@@ -26,19 +28,18 @@ from gong.harness.planning.memory import (
     with_injected,
 )
 from gong.harness.planning.named_faults import NamedFaults
-from gong.harness.run.checks.calls import untried_calls
-from gong.harness.run.checks.coverage import SPECIAL_FAULTS, maintenance_subject
+from gong.harness.run.checks.coverage import SPECIAL_FAULTS
 from gong.harness.run.checks.history import NOTHING_TO_CHECK
-from gong.harness.run.checks.progress import PROMISE
 from gong.harness.run.job import Allowance
-from gong.harness.run.result import CheckState, RunResult, Searched
+from gong.harness.run.result import RunResult, Searched
 from gong.harness.run.round_lines import percent, rough_cost
+from gong.harness.run.rows import Due, Row, findings_of, states_of
 from gong.harness.run.set_up.producing import SET_UP_PREFIX
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
-from gong.harness.run.untested import skipped_in_search
+from gong.harness.search.coverage import Coverage
 from gong.harness.search.cpu_meter import CpuMeter
-from gong.harness.search.gaps import gap, hint
+from gong.harness.search.gaps import gap, hint, why_no_pass
 from gong.harness.search.known import KnownInRuns
 from gong.harness.search.remarks import Remarks
 from gong.harness.search.retries import Retry
@@ -53,11 +54,8 @@ _MEASURED_MAX: Final = 200
 _EMPTY_RUNS_MAX: Final = 4
 """A search gives up after this many runs if all of them were empty. A run is empty if
 one kind of operation never succeeded in it, or a service never worked."""
-_SIGNS_OF_EMPTY: Final = (Kind.NO_SUCCESS, Kind.NEVER_WORKED)
 _RUNS_MIN: Final = 10
 """A pass with fewer runs gets a note. A search has about so many kinds of run."""
-_OWED_MIN: Final = 4
-"""A gap, such as a skipped check, makes the search undecided if so many runs had it and none closed it."""
 _BUSY_MIN_S, _BUSY_FACTOR = 10.0, 3
 """A run hangs if one thread, without progress, uses this multiple of the CPU time of any whole run."""
 _RUN_SHARE, _RUN_FACTOR = 0.25, 2
@@ -65,6 +63,8 @@ _RUN_SHARE, _RUN_FACTOR = 0.25, 2
 _CHECK_S: Final = (15.0, 300.0)
 _CHECK_SHARE: Final = 0.1
 """One check may take this share of the search's time, within these bounds."""
+_LONGER, _MARGIN, _LIMIT_MIN_S = 4, 1.25, 120
+"""A search that has lacked time suggests this multiple of its limit or of its need, and at least this."""
 
 
 @dataclass(slots=True)
@@ -124,23 +124,11 @@ class Tally:
     _costliest_s: float = 0.0
     """The highest CPU time of a run that has passed."""
     _sizes: set[int] = field(default_factory=set)
-    _checks: dict[str, CheckState] = field(default_factory=dict)
-    _owed: dict[tuple[str, str], tuple[Finding, int]] = field(default_factory=dict)
-    """The gaps that runs have left to the search, each with the number of those runs."""
-    _always: set[tuple[str, str]] | None = None
-    """The kinds and subjects of the findings that every run which passed has had."""
     _latest: dict[str, RunResult] = field(default_factory=dict)
     """The last run that passed, and the last that was undecided."""
     _points: set[str] = field(default_factory=set)
     _choices: dict[str, bool] = field(default_factory=dict)
-    _fully_tested: set[str] = field(default_factory=set)
-    """The faults, maintenance and promises that some run has tested without leaving a gap."""
-    _calls: list[Any] = field(default_factory=list)
-    _never_used: set[str] | None = None
-    """The roles that every run which passed has called unused."""
-    _skipped: dict[str, str] = field(default_factory=dict)
-    _assertions: dict[str, bool] = field(default_factory=dict)
-    """For each assertion that must sometimes hold, whether it did in any run."""
+    _coverage: Coverage = field(default_factory=Coverage)
     _known: KnownInRuns = field(default_factory=KnownInRuns)
     _remarks: Remarks = field(default_factory=Remarks)
     """The notes of the runs that passed, and the reasons of those that are undecided."""
@@ -164,7 +152,14 @@ class Tally:
 
     @property
     def _is_hopeless(self) -> bool:
-        return self._empty_runs + self._successes.runs_in_vain == self.runs >= _EMPTY_RUNS_MAX
+        in_vain = max((row.runs for row in self._coverage.missed(Due.OPERATION)), default=0)
+        return self._empty_runs + in_vain == self.runs >= _EMPTY_RUNS_MAX
+
+    @property
+    def owes_essentials(self) -> bool:
+        """Whether the search has essentials, and has neither tested them nor given them up."""
+        essentials = self.rounds and self.rounds.essentials
+        return bool(essentials and essentials.is_open)
 
     @property
     def has_idle_links(self) -> bool:
@@ -226,7 +221,7 @@ class Tally:
         budget_s, rounds = min(self.limit_s, self.cpu_limit_s), self.rounds
         if not (experience and self._costliest_s and self.named.had_their_runs) or budget_s == inf:
             return None
-        if rounds and (rounds.wanted or rounds.is_long(experience.assignment)):
+        if rounds and (rounds.wanted or rounds.may_be_costly(experience.assignment)):
             return None
         usual_s = max(experience.costs.allowance_s(max(self._sizes)), self._costliest_s)
         return max(_RUN_FACTOR * usual_s, _RUN_SHARE * budget_s)
@@ -260,12 +255,7 @@ class Tally:
         self._cached = tuple(dict.fromkeys((*self._cached, *result.cached)))
         self._totals.add(result)
         self._known.add(result)
-        self._skipped |= skipped_in_search(result)
-        self._assertions = (
-            dict.fromkeys(result.unsatisfied, False)
-            | self._assertions
-            | dict.fromkeys(result.satisfied, True)
-        )
+        self._coverage.add(result, _rows_that_count(result))
         if result.outcome == "failed":
             return self._add_failure(result, retry)
         self._latest[result.outcome] = result
@@ -282,7 +272,7 @@ class Tally:
         return [each for each in held if id(each) not in needed]
 
     def _add_new_run(self, result: RunResult, seed: int) -> None:
-        self.named.add(result.choices, result.outcome)
+        self.named.add(result.choices)
         self._add_drill(result)
         has_vote = not (_lacked_only_a_target(result) or _was_cut_short_as_known(result))
         has_vote &= not _is_costly(result)
@@ -302,14 +292,15 @@ class Tally:
 
     def examples(self) -> list[RunResult]:
         """Return the runs to which the notes and the known failures of the search refer."""
-        runs = (*self._remarks.runs, *self._known.runs)
+        runs = (*self._coverage.runs, *self._remarks.runs, *self._known.runs)
         return [*{each.run: each for each in runs}.values()]
 
     def _add_undecided(self, result: RunResult) -> None:
-        if not result.ok or any(each.kind in _SIGNS_OF_EMPTY for each in result.findings):
+        if not result.ok or any(each.kind in Column.EMPTY.kinds for each in result.findings):
             self._empty_runs += 1
-        self._remarks.add(result, _gaps_of_idle_faults(result) or [_why_undecided(result)])
-        self._remarks.forget(self._is_disproved)
+        if not _idle_faults(result):
+            reasons = (replace(f, left_undecided=True, untested="") for f in why_no_pass(result))
+            self._remarks.add(result, reasons)
         if _suspicion(result) > (_suspicion(self._suspect) if self._suspect else 0):
             self._suspect = result
 
@@ -334,67 +325,54 @@ class Tally:
         return []
 
     def _add_notes(self, result: RunResult) -> None:
-        """Keep a note about an untested fault, role or check only until another run tests it."""
+        """Keep the notes of a run that has passed, except those about its rows."""
+        of_rows = {(each.kind, each.subject) for each in findings_of(result.rows)}
+        notes = (each for each in result.findings if each.is_prominent or each.untested)
+        self._remarks.add(result, (n for n in notes if (n.kind, n.subject) not in of_rows))
 
-        def subjects(kind: Kind) -> list[str]:
-            return [each.subject for each in result.findings if each.kind == kind]
+    def _demands(self) -> Iterator[Row]:
+        """Yield what the search needs from at least one of its runs."""
+        why = "no run with a verdict has tested"
+        why += "" if self.named.had_their_runs else "; search for longer"
+        for name in self.named.had_run:
+            yield Row.missed(Due.NAMED_FAULT, name, why, is_required=True)
+        if not (self.rounds and (essentials := self.rounds.essentials)):
+            return
+        why = f", because {essentials.reason}"
+        if essentials.is_open:
+            limits = (f"{flag} {value}" for flag, value in self.longer_limits().items())
+            why = f"; it needs a higher limit, such as {' '.join(limits)}"
+        for kind in essentials.missing:
+            yield Row.missed(Due.ESSENTIAL, subject_of(kind), why, is_required=True)
 
-        self._fully_tested |= result.faults.keys() - subjects(Kind.FAULT_GAP)
-        self._fully_tested.update(map(maintenance_subject, result.maintained))
-        if PROMISE in subjects(Kind.REMARK):
-            self._fully_tested.add(PROMISE)
-        self._calls += filter(None, [result.calls])
-        roles = {*subjects(Kind.UNUSED_ROLE)}
-        self._never_used = roles if self._never_used is None else self._never_used & roles
-        names = {(each.kind, each.subject) for each in result.findings}
-        self._always = names if self._always is None else self._always & names
-        for name, found in {(f.kind, f.subject): f for f in result.findings if f.is_owed}.items():
-            self._owed[name] = found, self._owed.get(name, (found, 0))[1] + 1
-        self._checks = result.checks | self._checks
-        self._checks |= {name: state for name, state in result.checks.items() if state != "skipped"}
-        notes = [each for each in result.findings if each.is_prominent or each.untested]
-        self._remarks.add(result, (n for n in notes if n.kind != Kind.UNTRIED_CALLS))
-        self._remarks.forget(self._is_disproved)
+    def _of_rows(self, places: Mapping[str | None, str]) -> list[Finding]:
+        chances = 1 if self.rounds and self.rounds.completed else self.outcomes["passed"]
+        return self._coverage.findings(self._demands(), chances=chances, places=places)
 
-    def _is_disproved(self, note: Finding) -> bool:
-        if note.left_undecided:
-            return False
-        match note.kind:
-            case Kind.FAULT_GAP | Kind.NO_PROGRESS:
-                return note.subject in self._fully_tested
-            case Kind.UNUSED_ROLE:
-                return note.subject not in (self._never_used or ())
-            case Kind.SKIPPED_CHECK:
-                return self._checks.get(note.subject) != "skipped"
-            case Kind.NO_SUCCESS:
-                return self._successes.includes(note.subject)
-            case _:
-                return False
-
-    def _is_open(self, owed: Finding) -> bool:
-        """Return whether no run has made up for a gap. Only some gaps show in what others have done."""
-        if owed.subject and owed.kind != Kind.NO_RECOVERY:
-            return not self._is_disproved(owed)
-        return (owed.kind, owed.subject) in (self._always or ())
-
-    def gaps(self) -> Iterator[Finding]:
+    def gaps(self, places: Mapping[str | None, str] = {}) -> Iterator[Finding]:
         """Yield what the test or the options ask for, and no run has done."""
-        for (kind, subject), (found, runs) in self._owed.items():
-            # A gap in a named fault suggests a mistake in the test. Others may be due to chance.
-            if self._is_open(found) and (runs >= _OWED_MIN or kind == Kind.FAULT_GAP):
-                text = f"no run made up for this gap of {count_of(runs, 'run')}: {found.text}"
-                yield gap(Kind(kind), text, subject)
-        if why := self.named.why_untested():
-            yield gap(Kind.TOO_QUIET, why)
-        rounds = self.rounds
-        if few := self._successes.why_too_few(has_whole_round=bool(rounds and rounds.completed)):
+        yield from (each for each in self._of_rows(places) if each.level is not Level.NOTE)
+        if few := self._successes.why_too_few():
             yield few
-        if rounds and rounds.wanted and not rounds.is_finished:
+        if (rounds := self.rounds) and rounds.wanted and not rounds.is_finished:
             text = (
                 f"the search ran out of time before it had completed "
                 f"{count_of(rounds.wanted, 'round')}; raise its limit, or leave out --rounds"
             )
             yield gap(Kind.INCOMPLETE_ROUNDS, text)
+
+    def longer_limits(self, shortfall: float = 1) -> dict[str, str]:
+        """Return a higher value for each flag that limits the search, given how much it has lacked."""
+        factor = max(_LONGER, _MARGIN * shortfall)
+        limits = {
+            "--time": (self.limit_s, self.seconds),
+            "--cpu": (self.cpu_limit_s, self.meter.total_s()),
+        }
+        return {
+            flag: f"{ceil(max(_LONGER * limit_s, factor * used_s, _LIMIT_MIN_S) / 60)}m"
+            for flag, (limit_s, used_s) in limits.items()
+            if limit_s < inf
+        }
 
     def why_too_few_runs(self) -> str | None:
         """Return the note for a pass that rests on very few runs."""
@@ -408,8 +386,7 @@ class Tally:
             yield hint("no run injected a fault")
         if self._known.count == self.runs > 0:
             yield hint("every run had a known failure, which may have hidden others")
-        if calls := untried_calls(self._calls):
-            yield calls.stored()
+        yield from (each for each in self._of_rows(places) if each.level is Level.NOTE)
         yield from self._remarks.summed_up(places)
 
     def deciding_run(self) -> RunResult | None:
@@ -473,20 +450,25 @@ class Tally:
         for recipe in self.rounds.useless_recipes if self.rounds else ():
             if not choices.get(name := f"{RECIPE}: {recipe}", True):
                 del choices[name]
-        problem = self.problem
         found = [*self._notes(places), *map(Finding.note, filter(None, [untried_note(choices)]))]
+        if self.problem or not self.outcomes["passed"]:
+            text = self.problem or "no run has passed"
+            found.append(Finding(Level.INCOMPLETE, text, kind=Kind.CUT_SHORT))
+        conclusion, rows = conclude(found), self._coverage.rows
+        assertions = sorted(states_of(rows, Due.ASSERTION).items())
         sizes = count_of(passed.cluster_size, "node")
         if len(self._sizes) > 1:
             sizes = f"{min(self._sizes)} to {max(self._sizes)} nodes"
         return RunResult(
-            outcome="undecided" if problem else passed.outcome,
-            verdict="undecided" if problem else self._known.verdict or passed.verdict,
+            outcome=conclusion.outcome,
+            verdict="undecided" if conclusion.deciding else self._known.verdict or passed.verdict,
             known_failures=self._known.listed(places),
             consistency=passed.consistency,
-            reason=problem,
+            reason=conclusion.reason,
             tested=passed.tested
             and passed.tested.replace(count_of(passed.cluster_size, "node"), sizes),
-            checks=self._checks,
+            checks=states_of(rows, Due.CHECK),
+            rows=rows,
             differences=passed.differences,
             reused=self._reused,
             cached=[*self._cached],
@@ -494,12 +476,12 @@ class Tally:
             images=passed.images,
             **self._totals.figures(),
             faults=dict(self.faults.most_common()),
-            faults_skipped={k: why for k, why in self._skipped.items() if k not in self.faults},
-            satisfied=sorted(name for name, held in self._assertions.items() if held),
-            unsatisfied=sorted(name for name, held in self._assertions.items() if not held),
+            faults_skipped={row.subject: row.why for row in self._coverage.missed(Due.INJECTION)},
+            satisfied=[name for name, state in assertions if state != "skipped"],
+            unsatisfied=[name for name, state in assertions if state == "skipped"],
             choices=choices,
             search=searched,
-        ).with_findings(found)
+        ).with_findings(conclusion.shown())
 
     def progress_line(self, elapsed_s: float, checking: int = 0) -> str:
         """Describe how far the search has come. The last parts are left out if they do not fit."""
@@ -538,13 +520,6 @@ def _of_limit(used_s: float, limit_s: float) -> str:
     return f"{used_s:.0f} of {limit_s:g}" if used_s <= limit_s < inf else f"{used_s:.0f}"
 
 
-def _why_undecided(result: RunResult) -> Finding:
-    """Return the reason of an undecided run, with the kind of the finding behind it."""
-    deciding = next((each for each in result.findings if each.level != "note"), None)
-    found = deciding or Finding(level=Level.INCONCLUSIVE, kind=Kind.CUT_SHORT)
-    return replace(found, text=str(result.reason), left_undecided=True, untested="")
-
-
 def _lacked_only_a_target(result: RunResult) -> bool:
     """Return whether a run is undecided only because its special faults found nothing to hit.
 
@@ -556,18 +531,25 @@ def _lacked_only_a_target(result: RunResult) -> bool:
     )
 
 
-def _gaps_of_idle_faults(result: RunResult) -> list[Finding]:
-    """Return what a run has not tested, if it is undecided only because its faults had no effect.
+def _rows_that_count(result: RunResult) -> list[Row]:
+    """A run without a pass has tested nothing, but it shows which faults had no effect."""
+    if result.outcome == "passed":
+        return result.rows
+    return [*(row for row in result.rows if not row.needs_pass), *_idle_faults(result)]
+
+
+def _idle_faults(result: RunResult) -> list[Row]:
+    """Return the misses of a run that is undecided only because its faults had no effect.
 
     That is no mistake of the test: a server that never syncs, for example, has no sync to delay.
     """
     reasons = [each for each in result.findings if each.level != "note"]
-    gaps = [each for each in result.findings if each.kind == Kind.FAULT_GAP]
+    misses = [row for row in result.rows if row.kind is Due.FAULT and not row.is_done]
     is_too_quiet = {each.kind for each in reasons} == {Kind.TOO_QUIET}
-    # A finding without `untested` suggests a mistake in the test.
-    if not is_too_quiet or not all(each.untested for each in (*reasons, *gaps)):
+    # A finding or a miss without `untested` suggests a mistake in the test.
+    if not (is_too_quiet and all(f.untested for f in reasons) and all(r.untested for r in misses)):
         return []
-    return [each for each in gaps if each.subject in result.faults_without_effect]
+    return [row for row in misses if row.subject in result.faults_without_effect]
 
 
 def _was_cut_short_as_known(result: RunResult) -> bool:
@@ -598,11 +580,14 @@ def _suspicion(result: RunResult) -> int:
 def _as_retried(result: RunResult, retry: Retry) -> RunResult:
     """Leave out what a single replay says about itself, because `retry` sums that up."""
     kinds = {Kind.NOT_REACHED, Kind.REPLAY_DIVERGED}
+    of_one_run = {Due.STEP, Due.NAMED_FAULT, Due.INJECTION}
+    injected = {(Due.INJECTION, name) for name in result.faults}
     return replace(
         result,
         answer=retry.comparison(result) if result.outcome == "failed" else None,
         faults_skipped={},
         choices={},  # they are those of the run that failed
+        rows=[row for row in result.rows if row.kind not in of_one_run or row.key in injected],
     ).with_findings(f for f in result.findings if f.level != "note" or f.kind not in kinds)
 
 

@@ -34,8 +34,6 @@ class Level(StrEnum):
     """Undecided: there is a sign of a defect, which no other run's pass can refute."""
     INCONCLUSIVE = auto()
     """Undecided: the checker could not decide, or too little happened. Other runs may make up for it."""
-    OWED = auto()
-    """A note in a run of a search, which is undecided unless another run makes up for the gap."""
     WARNING = auto()
     """Releases up to 0.10.0 have stored such findings with a pass."""
     NOTE = auto()
@@ -75,6 +73,12 @@ class Column(Flag):
     """As a failure, it accuses the operation that is its subject."""
     ROUTINE = auto()
     """As a note, it is left out of a short summary."""
+    EMPTY = auto()
+    """It shows that a run was empty. A search gives up if its first runs all were."""
+    NO_EXAMPLE = auto()
+    """It only says what a run has not tested, so a search keeps no run for it."""
+    OF_LOAD = auto()
+    """A lack of requests can cause it, so a shortened run does not prove it."""
 
     @cached_property
     def kinds(self) -> frozenset[str]:
@@ -108,7 +112,11 @@ class Kind(StrEnum):
     """The history violates its guarantee. In a declaration, this is any anomaly but a lost write."""
     NO_RESULT = "no result", _BOTH | Column.TOO_LITTLE
     """No result could have been wrong, or no transaction read what another wrote."""
-    NO_SUCCESS = "no success", _BOTH | Column.TOO_LITTLE | Column.QUIET, "The operation"
+    NO_SUCCESS = (
+        "no success",
+        _BOTH | Column.TOO_LITTLE | Column.QUIET | Column.EMPTY,
+        "The operation",
+    )
     """One kind of operation never succeeded in at least 10 attempts, or 50 for a refused `cas`,
     `acquire` or `release`."""
     NOT_FOUND = "not found", _BOTH | Column.SUSPECTED
@@ -175,7 +183,7 @@ class Kind(StrEnum):
     """An outage has exceeded `--max-unavailable`."""
     NO_PROGRESS = "no progress", _RUN, "`the promise of progress`, if the run has not tested it"
     """A connected majority served no write."""
-    NO_FAILOVER = "no failover", _RUN, "The kind of fault"
+    NO_FAILOVER = "no failover", _RUN | Column.OF_LOAD, "The kind of fault"
     """No successor took over from a leader."""
     NO_RECOVERY = "no recovery", _RUN | Column.OF_OPERATION, "The operation"
     """An operation was not served again after healing."""
@@ -185,16 +193,28 @@ class Kind(StrEnum):
     """Two nodes have led at once."""
     BUSY_LOOP = "busy loop", _RUN
     """A thread kept running instead of waiting."""
-    UNEXPLAINED_REPLY = "unexplained reply", _RUN
+    UNEXPLAINED_REPLY = "unexplained reply", _RUN | Column.OF_LOAD
     """The client could not interpret some responses."""
 
     # What a run or a search has not tested
 
-    TOO_QUIET = "too quiet", _RUN | Column.QUIET, "The operation, the step, or `special faults`"
+    TOO_QUIET = (
+        "too quiet",
+        _RUN | Column.QUIET | Column.NO_EXAMPLE,
+        "The operation, the step, or `special faults`",
+    )
     """Too few operations have succeeded."""
-    NEVER_WORKED = "never worked", _RUN, "The role of an application"
+    NEVER_WORKED = (
+        "never worked",
+        _RUN | Column.EMPTY | Column.OF_LOAD,
+        "The role of an application",
+    )
     """A service has never done its work."""
-    FAULT_GAP = "gap in a fault", _RUN, "The kind of fault, or `the maintenance NAME`"
+    FAULT_GAP = (
+        "gap in a fault",
+        _RUN | Column.NO_EXAMPLE,
+        "The kind of fault, `the maintenance NAME`, or what was out of reach",
+    )
     """A fault or an admin operation did not happen, or had no effect."""
     UNUSED_ROLE = "unused role", _RUN, "The role"
     """No service has connected to a role of the application."""
@@ -210,8 +230,8 @@ class Kind(StrEnum):
     """A planned step did not happen."""
     UNTRIED_FAILURE = "untried failure", _RUN, "The stored failure"
     """A search has not tried a stored failure."""
-    MISSED_ESSENTIAL = "missed essential", _RUN, "The fault"
-    """A search has ended before a crash, a partition or a restart of all nodes."""
+    MISSED_ESSENTIAL = "missed essential", _RUN
+    """A search of replicas has not tested a crash, a partition or a restart of all nodes."""
     INCOMPLETE_ROUNDS = "incomplete rounds", _RUN
     """A search has not completed the rounds that you asked for."""
     REPLAY_DIVERGED = "replay diverged", _RUN
@@ -292,8 +312,6 @@ class Finding(Struct, frozen=True, omit_defaults=True):
     """The directory of one of those runs, if the search has kept one."""
     left_undecided: bool = False
     """Whether the finding is the reason why those runs were undecided."""
-    is_owed: bool = False
-    """In a run of a search, whether the note leaves the search undecided unless another run makes up for it."""
 
     def __post_init__(self) -> None:
         force_setattr(self, "level", Level(self.level))
@@ -338,9 +356,7 @@ class Finding(Struct, frozen=True, omit_defaults=True):
 
     def stored(self) -> Self:
         """Return the finding without the fields that only serve to reach a conclusion."""
-        is_owed = self.level is Level.OWED
-        found = replace(self, level=Level.NOTE, is_owed=True) if is_owed else self
-        return replace(found, outcomes=None, reason=None, since=None, comes_first=False)
+        return replace(self, outcomes=None, reason=None, since=None, comes_first=False)
 
     def __hash__(self) -> int:
         return hash((self.kind, self.subject, self.text))

@@ -15,9 +15,10 @@ from gong.harness.applications.antithesis.running import TIMED_OUT, ending_of, l
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import visible
-from gong.harness.run.checks.evidence import Evidence, operation_check
+from gong.harness.run.checks.evidence import operation_check, ran, skipped
 from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.hangs import calm_since
+from gong.harness.run.rows import Row
 from gong.harness.workloads.effects import Violation
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
@@ -148,12 +149,12 @@ def _hung_commands(run: EndedRun) -> Iterator[Finding]:
         yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=f)
 
 
-def evidence_of_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Evidence]:
+def evidence_of_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Row]:
     """Yield the commands that were due and did not finish, and those that have broken an assertion."""
     operations = run.history.operations
     for assertion in (each for each in run.assertions if each.result == "broken"):
         for each in suspects_for(assertion, operations):
-            yield Evidence(operation_check(each.f), "failed")
+            yield ran(operation_check(each.f), has_failed=True)
     if run.observed.problem or run.observed.healing.stuck:
         return
     drawn = [each for each in commands if each.name in run.options.commands]
@@ -163,12 +164,12 @@ def evidence_of_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator
     for command in drawn:
         check = operation_check(command.name)
         if attempt := unfinished.get(command.name):
-            yield Evidence(check, "skipped", f"of this error: {attempt.error}")
+            yield skipped(check, f"of this error: {attempt.error}")
         elif command in finals and killed:
             why = (
                 f"a finally_ command starts only if no command was killed, and {killed.f} was. An "
                 "eventually_ command also runs after a kill"
             )
-            yield Evidence(check, "skipped", why)
+            yield skipped(check, why)
         elif command.kind is Kind.ANYTIME:
-            yield Evidence(check, "skipped", "the load ended before its first start")
+            yield skipped(check, "the load ended before its first start")

@@ -25,9 +25,9 @@ from gong.harness.faults.aimed import aimed
 from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, variant
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.options import PartialOptions, RunOptions
-from gong.harness.run.checks.evidence import Evidence
 from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Row
 from gong.harness.run.system_under_test import RunContext, SystemUnderTest
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
@@ -141,7 +141,7 @@ class Templated(Stacked):
         commands = select(self._commands, options.commands, random, varies=False)
         return replace(options, commands=tuple(each.name for each in commands))
 
-    def evidence(self, run: EndedRun) -> Iterator[Evidence]:
+    def evidence(self, run: EndedRun) -> Iterator[Row]:
         """Yield what has become of the commands."""
         return evidence_of_commands(run, self._commands)
 

@@ -12,6 +12,7 @@ from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.formatting.plurals import times
 from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.hangs import calm_since
+from gong.harness.run.rows import Due, Row
 from gong.harness.timeline.faults import Fault
 from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.validity import has_succeeded
@@ -63,30 +64,36 @@ def check_refusals(run: EndedRun) -> Iterator[Finding]:
             )
 
 
-def check_services(run: EndedRun) -> Iterator[Finding]:
+def check_services(run: EndedRun) -> Iterator[Finding | Row]:
     """A service must not crash, even if gong restarts it. One that never works is not tested."""
     faults, until = run.timeline.faults, run.timeline.repeated_outages_at
-    for suspect in run.observed.ends.suspects if run.history.operations else ():
+    ends = run.observed.ends
+    idle = {*ends.unused, *(each.role for each in ends.suspects if each.is_silent)}
+    layout = run.topology.layout(run.options.nodes)
+    roles = dict.fromkeys(map(layout.role_of, range(1, len(layout.names) + 1)))
+    yield from (Row.done(Due.ROLE, role) for role in roles if role not in idle)
+    for suspect in ends.suspects if run.history.operations else ():
         if crash := _crash_of(suspect, faults):
             yield crash
         elif found := why_suspect(
             suspect, faults, since=run.timeline.timings.calls[0], until=until
         ):
             level, text = found
-            kind = Kind.UNUSED_ROLE if suspect.is_silent else Kind.HINT
-            kind = _KINDS.get(level, kind)
-            yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=suspect.role)
+            if suspect.is_silent and level is Level.NOTE:
+                yield Row.missed(Due.ROLE, suspect.role, text)
+            else:
+                kind = _KINDS.get(level, Kind.HINT)
+                yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=suspect.role)
 
 
-def check_roles(run: EndedRun) -> Iterator[Finding]:
+def check_roles(run: EndedRun) -> Iterator[Row]:
     """A role whose address no service uses is not a part of the test."""
     for role in run.observed.ends.unused if run.history.operations else ():
-        yield Finding(
-            Level.NOTE,
+        yield Row.missed(
+            Due.ROLE,
+            role,
             f"no service connected to {role}, so faults there test nothing; check that the "
             f"application reads the variable or the argument that holds {{{role}.url}}",
-            kind=Kind.UNUSED_ROLE,
-            subject=role,
         )
 
 

@@ -42,9 +42,11 @@ def in_their_order(names: Sequence[str], settings: Settings, kinds: Mapping[str,
 
 
 def alternating(names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
-    """Inject the kinds one at a time and in the same order, once in each trial."""
+    """If the run has trials, inject the kinds one at a time and in the same order, once in each."""
+    if not settings.trials:
+        return make_plan(names, settings, kinds)
     plan = make_plan(names, replace(settings, shuffles=False, overlaps=False), kinds)
-    return plan[: len(names) * settings.trials] if settings.trials else plan
+    return plan[: len(names) * settings.trials]
 
 
 def first_before_each(names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:

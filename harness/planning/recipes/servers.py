@@ -10,6 +10,7 @@ from gong.harness.faults.selection import is_left_out
 from gong.harness.planning.draft import draw_mix, draw_settings, draw_size, draw_workload, fit_size
 from gong.harness.planning.episodes import schedules
 from gong.harness.planning.episodes.plans import FAILOVER_S, LONG
+from gong.harness.planning.essentials import essential_kinds
 from gong.harness.planning.groups import (
     hits_disks,
     hits_elections,
@@ -31,7 +32,7 @@ _FREQUENT_TURNS: Final = 5
 """How much more often a kind is drawn if it gets several turns in each round of `all`."""
 _OF_THE_LEADER: Final = ("kill-leader", "partition-leader")
 _SLOW_RESTART_S: Final = 120.0
-"""The time limit of a rolling upgrade allows this much for each fault."""
+"""The time limit of a run that ends with its last fault allows this much for each."""
 
 _USUAL: Final = Profile(rate=(10, 40), length_s=(15, 30), fits_transactions=True)
 _FEW_REQUESTS: Final = Profile(rate=(1, 6), length_s=(25, 45), clients=(12, 24), keys=(1, 2, 3))
@@ -113,8 +114,17 @@ def _kill_and_partition(situation: Situation) -> list[str] | None:
 
 
 def _first_load(faults: Sequence[str], situation: Situation) -> PartialOptions:
+    """A run with the essentials lasts until it has had each, however slowly the system recovers."""
     has_failovers = situation.options.nodes > 1
-    return _light(rate=(20, 30), length_s=10 if has_failovers else 6)(faults, situation)
+    drawn = _light(rate=(20, 30), length_s=10 if has_failovers else 6)(faults, situation)
+    return _in_trials(drawn, 1, faults) if essential_kinds(situation) else drawn
+
+
+def _in_trials(drawn: PartialOptions, trials: int, faults: Sequence[str]) -> PartialOptions:
+    """Let a run end when it has injected each fault so often."""
+    if "time_limit_s" in drawn:
+        drawn = drawn | {"time_limit_s": trials * len(faults) * _SLOW_RESTART_S}
+    return drawn | {"trials": trials}
 
 
 def _untried(names: Sequence[str], situation: Situation) -> Sequence[str]:
@@ -195,11 +205,7 @@ def _load_for_upgrade(faults: Sequence[str], situation: Situation) -> PartialOpt
         is_length_fixed=True,
         maintenance_interval_s=usual_s / fault_count,
     )
-    drawn = profile(faults, situation)
-    drawn["trials"] = trials
-    if "time_limit_s" in drawn:
-        drawn["time_limit_s"] = fault_count * _SLOW_RESTART_S
-    return drawn
+    return _in_trials(profile(faults, situation), trials, faults)
 
 
 def _around(name: str, *, fault: str, **fields: Any) -> Recipe:  # noqa: ANN401
@@ -225,7 +231,8 @@ _OF_ALL_SERVERS: Final[Sequence[Recipe]] = (
            load=_load_for_named, conflicts=(), named=_without_recipe, named_max=3),
     # A stale read or a missing sync. This short run also shows what the system costs.
     Recipe("kills and partitions",
-           faults=_kill_and_partition, load=_first_load, conflicts=()),
+           faults=lambda run: essential_kinds(run) or _kill_and_partition(run), pick=_untried,
+           load=_first_load, schedule=schedules.alternating, conflicts=()),
     # A bug that one kind of fault reveals at once.
     Recipe("one of each fault",
            faults=any_that(lambda kind: not hits_elections(kind)), pick=_untried,

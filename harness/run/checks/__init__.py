@@ -1,6 +1,7 @@
 """The checks that decide the outcome of a run. Read `findings` first.
 
 To add a check, write a function from an `EndedRun` to its findings, and put it into `CHECKS`.
+What a run has tested or missed, so that another run of a search can make up for it, is a `Row` instead.
 """
 
 from typing import Final
@@ -8,6 +9,7 @@ from typing import Final
 from gong.harness.run.checks.assertions import check_assertions
 from gong.harness.run.checks.coverage import check_coverage
 from gong.harness.run.checks.crashes import check_crashes
+from gong.harness.run.checks.essentials import check_essentials
 from gong.harness.run.checks.failovers import check_failovers, check_isolated_leaders, check_shards
 from gong.harness.run.checks.final_reads import check_final_reads
 from gong.harness.run.checks.findings import Check
@@ -47,6 +49,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     remark_on_virtual_time,
     check_failovers,
     check_coverage,
+    check_essentials,
     check_isolated_leaders,
     check_shards,
 )

@@ -11,13 +11,14 @@ from gong.harness.cluster.log_excerpt import WIDTH_MAX
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.declarations import patterns_in
+from gong.harness.run.rows import Due, Row
 from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
 
 _LISTED_MAX: Final = 5
 
 
-def check_assertions(run: EndedRun) -> Iterator[Finding]:
+def check_assertions(run: EndedRun) -> Iterator[Finding | Row]:
     """No `always` may be broken, and no `unreachable` may be reached."""
     broken: dict[str, list[Assertion]] = {}
     for each in run.assertions:
@@ -59,6 +60,9 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
             )
     if messages := {each.message for each in run.assertions if each.result != "unreadable"}:
         yield Finding(Level.NOTE, _coverage(len(messages), run.assertions), UNLESS_FAILED)
+    satisfied, unsatisfied = satisfaction(run.assertions)
+    yield from (Row.done(Due.ASSERTION, message) for message in satisfied)
+    yield from (Row.missed(Due.ASSERTION, message) for message in unsatisfied)
 
 
 def satisfaction(assertions: Sequence[Assertion]) -> tuple[list[str], list[str]]:

@@ -1,7 +1,7 @@
 """Check that the load and the faults proved something. Otherwise a pass says too little."""
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
@@ -15,10 +15,13 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.faults.traits import Need, Placement, Traits
 from gong.harness.formatting.plurals import times
+from gong.harness.planning.memory import FAULT, NAMED, by_subject
 from gong.harness.planning.options import RunOptions
+from gong.harness.run.checks.evidence import answered
 from gong.harness.run.checks.failovers import check_failovers
 from gong.harness.run.checks.findings import EndedRun, findings, hints
 from gong.harness.run.checks.unexpected_replies import check_unexpected_replies
+from gong.harness.run.rows import Due, Row
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.timeline.bands import node_number
@@ -43,7 +46,7 @@ class _Gap(NamedTuple):
     """What was not tested during the fault. It is empty if the gap suggests a mistake in the test."""
 
 
-def check_coverage(run: EndedRun) -> Iterator[Finding]:
+def check_coverage(run: EndedRun) -> Iterator[Finding | Row]:
     """The load and the faults must have tested what the options ask for."""
     options, stats, operations = run.options, run.observed.faults, run.history.operations
     yield from _without_success(run)
@@ -72,6 +75,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         kind = Kind.TOO_QUIET
         yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=subject, untested=untested)
     yield from _gaps(run)
+    yield from _injections(run)
     is_meant = options.vary or options.test == PYTEST or options.is_maelstrom_test
     if not (options.faults or run.timeline.coverage or is_meant):
         yield Finding(
@@ -87,14 +91,14 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         yield Finding(Level.NOTE, UNHANDLED_CALLS)
 
 
-def _gaps(run: EndedRun) -> Iterator[Finding]:
+def _gaps(run: EndedRun) -> Iterator[Finding | Row]:
     """Report what each kind of fault has left untested."""
     options, stats = run.options, run.observed.faults
     has_served_by = "served_by" in run.observed.start.client
     gaps = gaps_in_faults(
         run.timeline,
         has_served_by=has_served_by,
-        level_of=run.level_of_gap_in,
+        named=options.named_faults,
         topology=run.topology,
         launches=run.observed.ends.launches,
     )
@@ -103,18 +107,35 @@ def _gaps(run: EndedRun) -> Iterator[Finding]:
     yield from gaps_in_drills(options, stats)
     for name, why in run.observed.load.failed_maintenance.items():
         text = f"the admin operation {name} never succeeded: {why}"
-        yield _gap_in(maintenance_subject(name), text, "")
-    yield from (*gaps, *gaps_in_effects(options, stats, run.more_time), *_unreached(run))
+        yield Row.missed(Due.FAULT, _maintenance(name), text)
+    yield from (Row.done(Due.FAULT, _maintenance(name)) for name in stats.maintained)
+    found = [*gaps, *gaps_in_effects(options, stats, run.more_time)]
+    yield from found
+    with_gaps = {each.subject for each in found if isinstance(each, Row)}
+    yield from (Row.done(Due.FAULT, name) for name in stats.faults if name not in with_gaps)
+    yield from _unreached(run)
     for at, why in stats.missed.items():
-        text = advised(why, run.more_time)
-        kind = Kind.NOT_REACHED
-        yield Finding(run.level_of_gap, text, UNLESS_FAILED, kind=kind, subject=at)
+        yield Row.missed(Due.STEP, at, advised(why, run.more_time), is_required=True)
+    yield from (Row.done(Due.STEP, at) for at in stats.reached if at not in stats.missed)
 
 
-def _without_success(run: EndedRun) -> Iterator[Finding]:
-    """Each kind of operation must succeed. In a search, one kind of read and one of write suffice.
+def _injections(run: EndedRun) -> Iterator[Row]:
+    """Report the faults that the run has injected or left out, except those that wait for a later run."""
+    stats, choices = run.observed.faults, by_subject(dict(run.options.choices))
+    yield from (Row.done(Due.INJECTION, name) for name in stats.faults)
+    for name, why in stats.skipped.items():
+        if not (why.needs_time and name in choices.get(FAULT, ())):
+            yield Row.missed(Due.INJECTION, name, advised(why, run.more_time))
+    # A run that has not tested one of these is too quiet, and a search then ignores its rows.
+    taken = (name for name, is_taken in choices.get(NAMED, {}).items() if is_taken)
+    yield from (Row.done(Due.NAMED_FAULT, name) for name in taken)
 
-    Some runs of a search send few requests on purpose, so it requires the others of all its runs together.
+
+def _without_success(run: EndedRun) -> Iterator[Finding | Row]:
+    """Each kind of operation must succeed.
+
+    Some runs of a search send few requests on purpose. One kind of read and one of write suffice for
+    those, and the others are rows, which the search requires of all its runs together.
     """
     if run.observed.problem and not run.history.operations:
         return  # the load has not begun
@@ -127,25 +148,28 @@ def _without_success(run: EndedRun) -> Iterator[Finding]:
     is_read = run.timeline.accesses.is_read
     served = {is_read(f) for f, why in reasons.items() if not why}
     for f, why in reasons.items():
-        if why and run.is_in_search and is_read(f) in served:
-            yield Finding(Level.NOTE, why, UNLESS_FAILED, kind=Kind.NO_SUCCESS, subject=f)
+        if why and is_read(f) in served:
+            yield Row.missed(Due.OPERATION, f, why, is_required=True)
         elif why:
             yield Finding(Level.INCONCLUSIVE, why, kind=Kind.NO_SUCCESS, subject=f)
+    yield from (Row.done(Due.OPERATION, f) for f in answered(run) if not reasons.get(f))
 
 
-def _unreached(run: EndedRun) -> Iterator[Finding]:
-    """Report the files and the traffic that were out of reach of the faults."""
+def _unreached(run: EndedRun) -> Iterator[Row]:
+    """Report whether the files and the traffic were within reach of the faults."""
     remarks, kinds = (
         run.observed.remarks,
         {n: KINDS.get(n.partition(":")[0]) for n in run.observed.faults.faults},
     )
-    for texts, is_needed in (
-        (remarks.unreached_files, lambda need: need is Need.DISK),
-        (remarks.unreached_traffic, lambda need: isinstance(need, Ability)),
+    for subject, texts, is_needed in (
+        ("the files", remarks.unreached_files, lambda need: need is Need.DISK),
+        ("the traffic", remarks.unreached_traffic, lambda need: isinstance(need, Ability)),
     ):
-        faults = [name for name, kind in kinds.items() if kind and any(map(is_needed, kind.needs))]
-        level = run.level_of_gap_in(faults)
-        yield from findings(level, texts, UNLESS_FAILED, kind=Kind.FAULT_GAP)
+        faults = {name for name, kind in kinds.items() if kind and any(map(is_needed, kind.needs))}
+        is_named = not faults.isdisjoint(run.options.named_faults)
+        yield from (Row.missed(Due.FAULT, subject, text, is_required=is_named) for text in texts)
+        if faults and not texts:
+            yield Row.done(Due.FAULT, subject)
 
 
 def _has_only_special_faults(options: RunOptions) -> bool:
@@ -197,7 +221,7 @@ def faults_without_effect(options: RunOptions, stats: Injected) -> list[str]:
     return [name for name in stats.faults if _why_no_effect(name, options, stats)]
 
 
-def gaps_in_effects(options: RunOptions, stats: Injected, more_time: str) -> list[Finding]:
+def gaps_in_effects(options: RunOptions, stats: Injected, more_time: str) -> list[Finding | Row]:
     """Report each kind of fault that had no effect, failed at times, or could not go on."""
     gaps, remarks = [], []
     for name, count in stats.faults.items():
@@ -206,7 +230,7 @@ def gaps_in_effects(options: RunOptions, stats: Injected, more_time: str) -> lis
                 # A fault that always fails has a bug, which the summary must show in full.
                 untested = "" if name in stats.errors else f"{name}, which had no effect"
                 text = f"{why}; this fault does not count as tested"
-                gaps.append(_gap_in(name, text, untested))
+                gaps.append(Row.missed(Due.FAULT, name, text, untested))
         elif errors := stats.errors.get(name):
             remarks.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
     caveats = {name: advised(each, more_time) for name, each in stats.caveats.items()}
@@ -214,34 +238,29 @@ def gaps_in_effects(options: RunOptions, stats: Injected, more_time: str) -> lis
     return [*gaps, *absent, *hints([*remarks, *caveats.values()], UNLESS_FAILED)]
 
 
-def gaps_in_drills(options: RunOptions, stats: Injected) -> Iterator[Finding]:
+def gaps_in_drills(options: RunOptions, stats: Injected) -> Iterator[Row]:
     """Say which maintenance has always failed in a drill, and that snapshots may be untested."""
     drills = stats.drills
     for name, why in drills.failed_maintenance.items():
         text = f"the admin operation {name} never succeeded in the scenario: {why}"
-        yield _gap_in(maintenance_subject(name), text, "")
+        yield Row.missed(Due.FAULT, _maintenance(name), text)
     if not drills.presumes_snapshots:
         return
     text = "gong cannot see whether a follower was sent a snapshot or only the log"
     if drills.has_maintenance or options.settings:
         text += "; look for that in the servers' logs"
-        yield _gap_in("snapshots", text, "whether a snapshot was sent")
+        yield Row.missed(Due.FAULT, "snapshots", text, "whether a snapshot was sent")
     else:
         text += (
             ", and did nothing to cause one; declare `varied_maintenance` that takes a snapshot, "
             "and make the server keep a short log"
         )
-        yield _gap_in("snapshots", text, "snapshots, unless the server took them by itself")
+        untested = "snapshots, unless the server took them by itself"
+        yield Row.missed(Due.FAULT, "snapshots", text, untested)
 
 
-def maintenance_subject(name: str) -> str:
-    """Name the gap that a failing method leaves. In a search, any run may close it."""
+def _maintenance(name: str) -> str:
     return f"the maintenance {name}"
-
-
-def _gap_in(fault: str, text: str, untested: str, level: Level = Level.NOTE) -> Finding:
-    kind = Kind.FAULT_GAP
-    return Finding(level, text, UNLESS_FAILED, kind=kind, subject=fault, untested=untested)
 
 
 def _why_no_effect(name: str, options: RunOptions, stats: Injected) -> str:
@@ -302,11 +321,11 @@ def gaps_in_faults(
     timeline: Timeline,
     *,
     has_served_by: bool = False,
-    level_of: Callable[[Sequence[str]], Level] = lambda _: Level.NOTE,
+    named: Collection[str] = (),
     topology: Topology = REPLICAS,
     launches: Sequence[tuple[str, int]] = (),
-) -> list[Finding]:
-    """Return a finding for each kind of fault that left something untested in a run."""
+) -> list[Row]:
+    """Return a row for each kind of fault that left something untested in a run."""
     history = timeline.history
     size = history.header.get("nodes", history.header.get("replicas"))
     unread, unstopped = timeline.unread_clocks, _unstopped(timeline, launches)
@@ -338,7 +357,8 @@ def gaps_in_faults(
             untested = f"{' and '.join(parts)} during {kind}" if all(parts) else ""
             # If gong has ended the process itself, a client that hides its node is the likely cause.
             is_doubtful = kind in unstopped and (has_served_by or not launches)
-            found.append(_gap_in(kind, text, untested, level_of([kind] if is_doubtful else [])))
+            is_required = is_doubtful and kind in named
+            found.append(Row.missed(Due.FAULT, kind, text, untested, is_required=is_required))
     return found
 
 

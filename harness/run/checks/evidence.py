@@ -1,31 +1,30 @@
-"""Record which of a test's checks have run. This is what a pass rests on.
+"""Report which of a test's checks have run.
 
-Every kind of system reports its checks as `Evidence`, and the result stores that as `checks`. A run
-is undecided if it had to skip a check, a search is undecided if all its runs skipped one, and the
+The result stores these rows as `checks` too. A run is undecided if it had to skip a check, and the
 check of a fix counts only the runs in which the checks that had failed ran again.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import Final
 
 from gong.checker import Invalid, NotLinearizable, Undecided
-from gong.findings import UNLESS_FAILED, Finding, Kind, Level
+from gong.findings import Column, Finding, Kind, Level
 from gong.harness.run.checks.findings import EndedRun
-from gong.harness.run.result import CheckState
+from gong.harness.run.rows import Due, Row
 from gong.history import Outcome
 
 FINAL_READS: Final = "the final reads"
-_WORST_FIRST: Final[tuple[CheckState, ...]] = ("failed", "passed", "skipped")
-_ABOUT_OPERATIONS: Final = (Kind.HUNG, Kind.NO_RECOVERY)
 
 
-class Evidence(NamedTuple):
-    """What has become of one check in a run."""
+def ran(check: str, *, has_failed: bool = False) -> Row:
+    """Return the row of a check, whose name is the same in all runs, such as "the invariant total"."""
+    return Row(Due.CHECK, check, "failed" if has_failed else "passed")
 
-    check: str
-    """A name that is the same in all runs of the test, such as "the invariant no_overdraft"."""
-    state: CheckState
-    why_skipped: str = ""
+
+def skipped(check: str, why: str) -> Row:
+    """Return the row of a check that was due, and has not run."""
+    text = f"{check} did not run to its end, because {why}"
+    return Row.missed(Due.CHECK, check, text, is_required=True)
 
 
 def operation_check(f: str) -> str:
@@ -33,32 +32,31 @@ def operation_check(f: str) -> str:
     return f"the command {f}" if "/" in f else f"the operation {f}"
 
 
-def evidence_of(run: EndedRun, found: Sequence[Finding]) -> Iterator[Evidence]:
+def evidence_of(run: EndedRun, found: Sequence[Finding | Row]) -> Iterator[Row]:
     """Yield the checks that systems of all kinds have, given the findings of the run."""
     observed, workload = run.observed, run.test.own_workload
-    failures = [each for each in found if each.level is Level.FAILURE]
+    failures = [each for each in found if isinstance(each, Finding) and each.level is Level.FAILURE]
     has_model = workload is None or workload.model is not None
     if has_model and not (run.checked.has_broken_invariant or isinstance(run.verdict, Undecided)):
-        yield Evidence("the model", "failed" if run.is_violated else "passed")
+        yield ran("the model", has_failed=run.is_violated)
     for name, holds in run.checked.invariants.items():
-        yield Evidence(f"the invariant {name}", "passed" if holds else "failed")
+        yield ran(f"the invariant {name}", has_failed=not holds)
     if observed.final_reads and observed.final_reads.has_successes:
-        yield Evidence(FINAL_READS, "passed")
-    for f in _answered(run):
-        yield Evidence(operation_check(f), "passed")
+        yield ran(FINAL_READS)
+    for f in answered(run):
+        yield ran(operation_check(f))
     for f in _accused(run, failures):
-        yield Evidence(operation_check(f), "failed")
+        yield ran(operation_check(f), has_failed=True)
     broken = {each.subject for each in failures if each.kind is Kind.BROKEN_ASSERTION}
     for each in run.assertions:
         if each.is_evaluated and (each.result == "held" or each.message in broken):
-            state: CheckState = "failed" if each.message in broken else "passed"
-            yield Evidence(f'the assertion "{each.message}"', state)
+            yield ran(f'the assertion "{each.message}"', has_failed=each.message in broken)
     matched = {each.subject for each in failures if each.kind is Kind.LOG_PATTERN}
     for pattern in run.log_patterns:
-        yield Evidence(f"the log pattern {pattern}", "failed" if pattern in matched else "passed")
+        yield ran(f"the log pattern {pattern}", has_failed=pattern in matched)
 
 
-def _answered(run: EndedRun) -> list[str]:
+def answered(run: EndedRun) -> list[str]:
     """Return the names of the operations that have succeeded at least once."""
     missing = {*run.timeline.names}
     for each in run.history.operations:
@@ -71,25 +69,8 @@ def _answered(run: EndedRun) -> list[str]:
 
 def _accused(run: EndedRun, failures: Sequence[Finding]) -> Iterator[str]:
     """Yield the names of the operations that have revealed the failure."""
-    yield from (each.subject for each in failures if each.kind in _ABOUT_OPERATIONS)
+    yield from (each.subject for each in failures if each.kind in Column.OF_OPERATION.kinds)
     if isinstance(run.verdict, NotLinearizable | Invalid) and run.verdict.counterexample.operations:
         revealing = run.history.operations[run.verdict.counterexample.operation]
         if revealing.outcome is Outcome.OK:
             yield revealing.f
-
-
-def states_of(evidence: Iterable[Evidence]) -> dict[str, CheckState]:
-    """Return the field `checks` of a result. A check that has run once does not count as skipped."""
-    states: dict[str, CheckState] = {}
-    for check, state, _ in evidence:
-        states[check] = min(state, states.get(check, state), key=_WORST_FIRST.index)
-    return states
-
-
-def skipped_checks(evidence: Sequence[Evidence], level: Level) -> Iterator[Finding]:
-    """Report each check that was due, and has not run."""
-    states = states_of(evidence)
-    for check, _, why in evidence:
-        if states[check] == "skipped":
-            text = f"{check} did not run to its end, because {why}"
-            yield Finding(level, text, UNLESS_FAILED, kind=Kind.SKIPPED_CHECK, subject=check)

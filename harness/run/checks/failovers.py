@@ -8,12 +8,14 @@ from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.faults.interface import Kill
 from gong.harness.formatting.text import name_text
 from gong.harness.run.checks.findings import EndedRun, hints
+from gong.harness.run.rows import Due, Row
 from gong.harness.timeline.bands import NUMBERED_SHARD
 from gong.harness.timeline.failovers import Failover, never_failed_over
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.shards import in_order
 
 _SHARDS_LISTED: Final = 8
+_ISOLATED: Final = "an isolated leader"
 
 
 def with_elections(kills: Sequence[Kill], figures: Figures) -> Iterator[Kill]:
@@ -65,7 +67,7 @@ def _is_named_kill_without_election(run: EndedRun, failover: Failover) -> bool:
     return is_kill and failover.election_s is None and failover.fault in run.options.named_faults
 
 
-def check_isolated_leaders(run: EndedRun) -> Iterator[Finding]:
+def check_isolated_leaders(run: EndedRun) -> Iterator[Row]:
     """The clients must not use only other nodes, from which a partition cuts the leader off."""
     faults = [each for each in run.timeline.faults if each.cut and each.value.get("leader")]
     losses = [each.leader_loss for each in faults if each.leader_loss]
@@ -77,8 +79,10 @@ def check_isolated_leaders(run: EndedRun) -> Iterator[Finding]:
             f"no request reached the leader that {faults[0].name} had isolated, so a split brain "
             "could not show; if the clients use routers, declare those with `replicated_shards`"
         )
-        level = run.level_of_gap_in(each.name for each in faults)
-        yield Finding(level, text, UNLESS_FAILED, kind=Kind.FAULT_GAP)
+        is_named = any(each.name in run.options.named_faults for each in faults)
+        yield Row.missed(Due.FAULT, _ISOLATED, text, is_required=is_named)
+    else:
+        yield Row.done(Due.FAULT, _ISOLATED)
 
 
 def check_shards(run: EndedRun) -> Iterator[Finding]:

@@ -8,6 +8,7 @@ from gong.findings import Finding, Kind, Level, Outcome
 from gong.harness.cluster.assertions import Assertion
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Observed
+from gong.harness.run.rows import Row
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import Topology
 from gong.harness.run.user_tests.definition import Test
@@ -56,21 +57,12 @@ class EndedRun:
     is_in_search: bool = False
 
     @property
-    def level_of_gap(self) -> Level:
-        """The level of a gap in what the user asked for. A search decides that for all its runs."""
-        return Level.OWED if self.is_in_search else Level.INCONCLUSIVE
-
-    def level_of_gap_in(self, faults: Iterable[str]) -> Level:
-        """The level of a gap in these faults, which is a note if gong has chosen them itself."""
-        return Level.NOTE if {*faults}.isdisjoint(self.options.named_faults) else self.level_of_gap
-
-    @property
     def is_violated(self) -> bool:
         """Whether the history violates the guarantee or an invariant."""
         return isinstance(self.verdict, NotLinearizable | Invalid)
 
 
-type Check = Callable[[EndedRun], Iterable[Finding]]
+type Check = Callable[[EndedRun], Iterable[Finding | Row]]
 
 
 def findings(

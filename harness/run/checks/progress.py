@@ -18,6 +18,7 @@ from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import EndedRun, findings
 from gong.harness.run.checks.refusals import predictions_of
+from gong.harness.run.rows import Due, Row
 from gong.harness.timeline.access import Access
 from gong.harness.timeline.availability import Service, Stall
 from gong.harness.timeline.bands import node_number
@@ -54,7 +55,7 @@ class _Period:
         return f"{', '.join(self.held[:-1])} and {self.held[-1]} were up and connected"
 
 
-def check_progress(run: EndedRun) -> list[Finding]:
+def check_progress(run: EndedRun) -> list[Finding | Row]:
     """Look for a stall. It is a failure if the system promises a bound, and otherwise a doubt."""
     timeline, promised_s = run.timeline, run.options.progress_within_s
     timings, bound_s = timeline.timings, promised_s or BOUND_DEFAULT_S
@@ -93,7 +94,7 @@ def check_progress(run: EndedRun) -> list[Finding]:
         return []
     doubts = () if run.options.vary else unconfirmed_delays(failovers, promised_s)
     unconfirmed = findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=_KIND)
-    return [_evidence(run, periods, bound_s), *unconfirmed]
+    return [*_evidence(run, periods, bound_s), *unconfirmed]
 
 
 def _first_stall(
@@ -137,7 +138,7 @@ def _late_failovers(
             yield each
 
 
-def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Finding:
+def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> list[Finding | Row]:
     """Say how far a run without a stall has tested the promise."""
     timeline = run.timeline
     unknown, writes = timeline.successes({Access.UNKNOWN}), timeline.successes({Access.WRITE})
@@ -154,7 +155,10 @@ def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Find
             f"Progress: the majority served writes during {len(served)} of the {total} that broke "
             f"a minority. No stall of more than {bound_s:g} s was confirmed."
         )
-        return Finding(Level.NOTE, note, ["passed"], subject=PROMISE)
+        return [
+            Finding(Level.NOTE, note, ["passed"], subject=PROMISE),
+            Row.done(Due.PROGRESS, PROMISE),
+        ]
     elif periods:
         why = (
             "no write succeeded while a minority was broken, but too few were sent after the bound "
@@ -166,8 +170,8 @@ def _evidence(run: EndedRun, periods: Sequence[_Period], bound_s: float) -> Find
             "the nodes"
         )
     text = f"the promise of progress was not tested: {why}"
-    level = run.level_of_gap if periods else Level.NOTE  # the user has chosen the faults
-    return Finding(level, text, UNLESS_FAILED, kind=_KIND, subject=PROMISE)
+    # Without such periods, the user has chosen faults that cannot test it.
+    return [Row.missed(Due.PROGRESS, PROMISE, text, is_required=bool(periods))]
 
 
 def _periods(run: EndedRun) -> Iterator[_Period]:

@@ -15,6 +15,7 @@ from gong.harness.formatting.text import name_text
 from gong.harness.run.checks.findings import EndedRun
 from gong.harness.run.checks.refusals import IF_LIMITED, Predictions, predictions_of
 from gong.harness.run.observations import Probed, Unserved
+from gong.harness.run.rows import Due, Row
 from gong.harness.timeline.availability import Service
 from gong.harness.timeline.suspects import Suspect, describe
 from gong.history import Outcome
@@ -24,24 +25,28 @@ _LEVELS: Final = {
     "broken": Level.FAILURE,
     "unclear": Level.SUSPECT,
     "suspect": Level.SUSPECT,
-    "untested": Level.NOTE,
 }
 _REFUSALS_MIN: Final = 10
 """Fewer refusals in a row may be chance, such as those of a few sold-out items."""
 
 
-def check_recovery(run: EndedRun) -> Iterator[Finding]:
+def check_recovery(run: EndedRun) -> Iterator[Finding | Row]:
     """Report what the probes of `gong.harness.run.phases.recovery` have left unserved."""
-    if not run.observed.healing.unserved:
-        return
-    predictions = predictions_of(run.test.own_workload, run.history, run.verdict)
-    for each in run.observed.healing.unserved:
+    unserved = run.observed.healing.unserved
+    predictions = (
+        predictions_of(run.test.own_workload, run.history, run.verdict) if unserved else None
+    )
+    lacking = set[str]()
+    for each in unserved:
         if each.state == "unused":
             yield _unused_keys(each)
         elif not _is_refused(each, predictions, run.observed.healing.probed):
-            yield _finding(each, run)
+            lacking.add(each.f)
+            yield _finding(each, run, is_required=each.attempts >= _REFUSALS_MIN)
         elif not each.keys and each.state != "suspect":  # no request of its kind has been served
-            yield replace(_finding(replace(each, state="untested"), run), level=Level.NOTE)
+            lacking.add(each.f)
+            yield _finding(replace(each, state="untested"), run, is_required=False)
+    yield from (Row.done(Due.RECOVERY, f) for f in run.timeline.names if f not in lacking)
 
 
 def _unused_keys(each: Unserved) -> Finding:
@@ -64,7 +69,8 @@ def _is_refused(unserved: Unserved, predictions: Predictions | None, probed: Pro
     )
 
 
-def _finding(each: Unserved, run: EndedRun) -> Finding:
+def _finding(each: Unserved, run: EndedRun, *, is_required: bool) -> Finding | Row:
+    """Return a row, for which `is_required` counts, if the recovery was only not tested."""
     kind, untested = each.kind or each.f, ""
     place = f"{kind} at {each.node}" if each.node else kind
     if each.keys:
@@ -91,11 +97,12 @@ def _finding(each: Unserved, run: EndedRun) -> Finding:
     workload = run.test.own_workload
     if each.state == "unclear" and workload and workload.model is None and not each.node:
         text += ". If a working system may respond so, give the workload a model that predicts it"
-    is_gap = each.state == "untested" and each.attempts >= _REFUSALS_MIN
-    level = run.level_of_gap if is_gap else _LEVELS[each.state]
-    outcomes = (*UNLESS_FAILED, level.outcome)
     time = _first_failure(each, run)
-    return Finding(level, text, outcomes, kind=_KIND, subject=each.f, untested=untested, time=time)
+    if each.state == "untested":
+        return Row(Due.RECOVERY, each.f, "skipped", text, untested, is_required, time)
+    level = _LEVELS[each.state]
+    outcomes = (*UNLESS_FAILED, level.outcome)
+    return Finding(level, text, outcomes, kind=_KIND, subject=each.f, time=time)
 
 
 def _first_failure(unserved: Unserved, run: EndedRun) -> int | None:

@@ -24,6 +24,7 @@ import msgspec
 from gong.harness.cluster.roles import RECEIVED
 from gong.harness.formatting.secret_values import MARKED, NumberedMasks, Secrets, secrets_among
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Due
 from gong.harness.run.stored import secret_settings
 
 _WITH_OPTIONS: Final = ("run.json", "inputs.json")
@@ -66,6 +67,9 @@ def masked_result(result: RunResult, secrets: Secrets) -> RunResult:
     masked = secrets.masked_json(fields, _OWN_FIELDS)
     # The name of a check may have the message of an assertion.
     masked["checks"] = {secrets.masked_text(name): state for name, state in result.checks.items()}
+    for row, stored in zip(result.rows, masked["rows"], strict=True):
+        if row.kind is Due.ESSENTIAL:  # the search looks for these words
+            stored["subject"] = row.subject
     for found in filter(None, (masked["counterexample"], *masked.get("anomalies", ()))):
         if isinstance(found, dict) and "key" in found:  # its fields may have the names of gong's
             found["key"] = secrets.masked_data(found["key"])

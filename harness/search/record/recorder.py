@@ -21,8 +21,8 @@ from gong.harness.formatting.text import visible_lines
 from gong.harness.planning.memory import recipe_of
 from gong.harness.report.assembly import is_foreign_page
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Due
 from gong.harness.run.stored.directory import new_directory
-from gong.harness.run.untested import skipped_in_search
 from gong.harness.search.gaps import hint
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.contents import (
@@ -137,8 +137,9 @@ class Recorder:
         for subject, point, tries in points_of(result):
             counted = tries if has_verdict else dict.fromkeys(tries, 0)
             record.add_point(subject, self._text(point), counted)
-        for name, why in skipped_in_search(result).items():
-            record.faults_skipped[self._text(name)] = self._text(why)
+        for row in result.rows:
+            if row.kind is Due.INJECTION and not row.is_done:
+                record.faults_skipped[self._text(row.subject)] = self._text(row.why)
         if has_verdict:
             chosen = [self._text(name) for name, was_made in result.choices.items() if was_made]
             record.remember(tried=[*map(self._text, result.tried)], chosen=chosen)

@@ -49,8 +49,8 @@ def continued(stored: RoundEntry, rounds: Rounds, masked: Callable[[str], str]) 
     for account in rest.accounts:
         if (entry := entries.get(masked(account.obligation.name))) is None:
             continue
-        # Each search must test the named faults itself, and a failure calls for a change of the code.
-        if account.obligation.measure is Measure.NAMED or entry.has_failed:
+        # Each search must test what its own pass needs, and a failure calls for a change of the code.
+        if account.obligation.measure in {Measure.NAMED, Measure.ESSENTIALS} or entry.has_failed:
             continue
         if not entry.owed.amount:  # it did not apply, which may have changed
             continue

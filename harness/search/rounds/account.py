@@ -15,9 +15,11 @@ from gong.harness.faults.coverage.crashes import faults_at
 from gong.harness.faults.coverage.housekeeping import READ_ERROR
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.costs import ALLOWANCE_MIN_S
+from gong.harness.planning.essentials import subject_of
 from gong.harness.planning.memory import recipe_of
 from gong.harness.run.result import Owed, RunResult
-from gong.harness.search.rounds.obligation import WHOLE, Measure, Obligation
+from gong.harness.run.rows import Due
+from gong.harness.search.rounds.obligation import OF_KINDS, WHOLE, Measure, Obligation
 
 _MISSES_MAX: Final = 2
 """An obligation is given up after so many runs in a row that have added nothing."""
@@ -68,7 +70,7 @@ class Account:
     def _targets(self) -> list[str]:
         if not self.applies:
             return []
-        if self.obligation.measure is Measure.KINDS:
+        if self.obligation.measure in OF_KINDS:
             return [kind for kind in self.obligation.kinds if kind not in self.excluded]
         if self.obligation.measure is Measure.SETTINGS:
             return list(self.obligation.assignment.settings)
@@ -116,7 +118,7 @@ class Account:
     @property
     def needs_run(self) -> bool:
         """Whether the runs in progress will probably not suffice."""
-        has_targets = self.obligation.measure in {Measure.KINDS, Measure.SETTINGS, Measure.POINTS}
+        has_targets = self.obligation.measure in {*OF_KINDS, Measure.SETTINGS, Measure.POINTS}
         if has_targets and self.running:
             return False  # a concurrent run would aim at the same targets
         return self.running < self.runs_left
@@ -196,6 +198,8 @@ class Account:
         if result.outcome == "undecided":
             first_line = (result.reason or "").partition("\n")[0]
             return f"its last run was undecided ({first_line})"
+        if self.obligation.measure is Measure.ESSENTIALS:
+            return _why_not_tested(self.missing[0], result)
         if self.obligation.measure is Measure.POINTS and not self.hits:
             return "gong saw no such file operation"
         if needed := self.obligation.effects_min:
@@ -217,3 +221,12 @@ class Account:
             cpu_s=round(run_s * self.runs_left, 1) if run_s else None,
             reason=self.reason if self.applies else None,
         )
+
+
+def _why_not_tested(kind: str, result: RunResult) -> str:
+    """Say why a run that has passed has not tested the essential of a kind of fault."""
+    for row in result.rows:
+        if row.key == (Due.ESSENTIAL, subject_of(kind)) and row.why:
+            return row.why
+    why = result.faults_skipped.get(kind)
+    return f"{kind} was not injected: {why}" if why else f"{kind} was not injected"

@@ -5,9 +5,11 @@ from enum import Enum, auto
 from math import ceil
 from typing import Final, NamedTuple, assert_never
 
+from gong.harness.planning.essentials import subject_of
 from gong.harness.planning.memory import NAMED, Assignment, by_subject, recipe_of
 from gong.harness.run.checks.evidence import operation_check
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Due
 
 WHOLE: Final = ""
 """The only target of an obligation that has no separate ones."""
@@ -26,6 +28,8 @@ class Measure(Enum):
     """The hits at each target that its drill has observed."""
     KINDS = auto()
     """The faults of each of its `kinds` that took effect in any run."""
+    ESSENTIALS = auto()
+    """Any run that has tested the essential for which each of its `kinds` stands."""
     WORKLOAD = auto()
     """The successful requests of any run with its workload."""
     SETTINGS = auto()
@@ -36,6 +40,8 @@ class Measure(Enum):
     """The runs that were required to inject its fault."""
 
 
+OF_KINDS: Final = (Measure.KINDS, Measure.ESSENTIALS)
+"""The measures whose targets are the `kinds` of their obligations."""
 _OF_OWN_RUNS: Final = (Measure.RUNS, Measure.REQUESTS, Measure.FAULTS, Measure.POINTS)
 _UNITS: Final = {
     Measure.RUNS: ("run", 1),
@@ -43,6 +49,7 @@ _UNITS: Final = {
     Measure.FAULTS: ("fault", 6),
     Measure.POINTS: ("fault", 1),
     Measure.KINDS: ("kind", 1),
+    Measure.ESSENTIALS: ("fault", 1),
     Measure.WORKLOAD: ("request", 1500),
     Measure.SETTINGS: ("value", 1),
     Measure.COMMAND: ("run", 1),
@@ -119,6 +126,8 @@ class Obligation:
                 return dict(result.handover.hits) if result.handover else {}
             case Measure.KINDS:
                 return effective
+            case Measure.ESSENTIALS:
+                return {kind: int(_has_tested(kind, result)) for kind in self.kinds}
             case Measure.SETTINGS:
                 had = choices.get("setting", {})
                 return {each: int(had.get(each, False)) for each in self.assignment.settings}
@@ -147,6 +156,10 @@ class Obligation:
         """Return whether the obligation needs maintenance, of which none has succeeded in a run."""
         methods = self.assignment.maintenance
         return bool(methods) and {*result.maintained}.isdisjoint(methods or ())
+
+
+def _has_tested(kind: str, result: RunResult) -> bool:
+    return any(row.is_done and row.key == (Due.ESSENTIAL, subject_of(kind)) for row in result.rows)
 
 
 def _effective(kind: str, result: RunResult) -> int:

@@ -30,9 +30,10 @@ def obligations_of(given: PartialOptions, system: VariedSystem) -> list[Obligati
             listed += test.owe(recipe, carries_workloads=True)
     # The faults that only the adapter adds must not keep a short search from the usual first run.
     first = () if "faults" in given else listed[:1]
+    essentials = (each for each in listed if each.measure is Measure.ESSENTIALS)
     # If an obligation is listed twice, its first entry counts.
     by_name: dict[str, Obligation] = {}
-    for each in (*first, *_of_named_faults(test), *listed):
+    for each in (*essentials, *first, *_of_named_faults(test), *listed):
         by_name.setdefault(each.name, each)
     return list(by_name.values())
 

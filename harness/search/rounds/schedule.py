@@ -16,7 +16,7 @@ from gong.harness.planning.costs import ALLOWANCE_MIN_S
 from gong.harness.planning.memory import Assignment
 from gong.harness.run.result import Owed, RunResult, Searched
 from gong.harness.search.rounds.account import Account
-from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
+from gong.harness.search.rounds.obligation import OF_KINDS, Measure, Obligation, Shape
 from gong.harness.streams import stream
 
 _OTHER_SHAPE_SHARE: Final = 0.5
@@ -54,8 +54,16 @@ class Round:
         """The accounts that probably need more runs than they have in progress."""
         return [account for account in self.accounts if account.needs_run]
 
+    @property
+    def essentials(self) -> Account | None:
+        """The account that goes before all others, if the system has one."""
+        first = self.accounts[0]
+        return first if first.obligation.measure is Measure.ESSENTIALS else None
+
     def next_account(self) -> Account:
         """Return the account that gets the next run. Some account must be waiting."""
+        if self.essentials and self.essentials.needs_run:
+            return self.essentials
         round_s = sum(account.used_s for account in self.accounts)
         for account in self.accounts:
             if account.is_below_share(round_s):
@@ -95,11 +103,15 @@ class Rounds:
         useless = (each for each in self._obligations if self._excluded & {*each.needs})
         return [*dict.fromkeys(str(each.assignment.recipe) for each in useless)]
 
-    def is_long(self, assignment: Assignment) -> bool:
-        """Return whether a run is of a kind that takes several allowances on purpose."""
-        return any(
-            o.is_long and o.assignment.recipe == assignment.recipe for o in self._obligations
-        )
+    @property
+    def essentials(self) -> Account | None:
+        """The essentials of the first round. Without them, the search cannot pass."""
+        return self._rounds[0].essentials
+
+    def may_be_costly(self, assignment: Assignment) -> bool:
+        """Return whether a run has the essentials, or takes several allowances on purpose."""
+        own = (each for each in self._obligations if each.assignment.recipe == assignment.recipe)
+        return any(each.is_long or each.measure is Measure.ESSENTIALS for each in own)
 
     def begin_with(self, first: Round) -> None:
         """Continue the round of an earlier search. Call this before the first run."""
@@ -218,7 +230,7 @@ def _assignment(account: Account, shape: Shape) -> Assignment:
     settings = obligation.assignment.settings
     if account.misses:  # a target that cannot be met must not keep the others from their turns
         missing.reverse()
-    if obligation.measure is Measure.KINDS:
+    if obligation.measure in OF_KINDS:
         faults = tuple(missing)
     elif obligation.measure is Measure.SETTINGS:
         settings = tuple(missing)

@@ -9,6 +9,7 @@ from gong.harness.faults.coverage.housekeeping import CRASHES
 from gong.harness.faults.drills.work import BULK_WRITES
 from gong.harness.faults.fault import Need
 from gong.harness.formatting.plurals import count_of
+from gong.harness.planning.essentials import essential_kinds
 from gong.harness.planning.groups import hits_disks, importance, is_ordinary
 from gong.harness.planning.memory import Assignment
 from gong.harness.planning.recipes.drills import expects_snapshots, faults_at_points, with_keys
@@ -28,7 +29,11 @@ _MAIN_KINDS: Final = 10
 
 def of_servers(test: Possibilities) -> Iterator[Obligation]:
     """Begin with two cheap runs, which also show what the system costs."""
-    yield from test.owe("kills and partitions")
+    if kinds := essential_kinds(test.usual):
+        sizes = test.full_sizes
+        yield from test.owe("kills and partitions", 1, Measure.ESSENTIALS, kinds=kinds, sizes=sizes)
+    else:
+        yield from test.owe("kills and partitions")
     yield from test.owe("racing writes")
     yield from test.owe("storm", kinds=["storm"], cpu_share=_STORM_SHARE, carries_workloads=True)
     # What is particular to this system alternates with the faults of its leader.

@@ -7,16 +7,22 @@ import gong
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.planning import variation
 from gong.harness.planning.costs import Costs
-from gong.harness.planning.memory import RECIPE, recipe_of, with_injected
+from gong.harness.planning.essentials import essential_of, subject_of
+from gong.harness.planning.memory import NAMED, RECIPE, by_subject, recipe_of, with_injected
 from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_job
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Due, Row
 from gong.harness.search.rounds.owed import obligations_of
 from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.tally import Tally
 
 USUAL = Costs()
+ESSENTIALS = [
+    Row.done(Due.ESSENTIAL, subject_of(name))
+    for name in ("partition-leader", "kill-leader", "kill-all")
+]
 
 
 class Planned(NamedTuple):
@@ -67,8 +73,13 @@ def planned_search(
 def result_of(run, cpu_s, faults_max=None):
     options = run.options
     faults = dict(Counter(kinds_in_time(run)[:faults_max]))
+    named = by_subject(dict(options.choices)).get(NAMED, {})
     return RunResult(
         outcome="passed",
+        rows=[
+            *(Row.done(Due.ESSENTIAL, subject_of(name)) for name in faults if essential_of(name)),
+            *(Row.done(Due.NAMED_FAULT, name) for name, is_taken in named.items() if is_taken),
+        ],
         faults=faults,
         choices=with_injected(dict(options.choices), faults),
         operations=_operations(options),

@@ -16,7 +16,6 @@ import trio
 from trio.testing import MockClock
 
 import gong
-from gong.findings import Level
 from gong.harness.cluster.clients import NO_ANSWER
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.progress import check_progress
@@ -25,6 +24,7 @@ from gong.harness.run.checks.refusals import predictions_of
 from gong.harness.run.checks.servers import check_outages
 from gong.harness.run.observations import Healed, Observed
 from gong.harness.run.phases.replica_recovery import ReplicaRecovery, rotating
+from gong.harness.run.rows import findings_of
 from gong.harness.run.topology import REPLICAS
 from gong.harness.stats.limits import judge
 from gong.harness.stats.sources import Source
@@ -159,11 +159,10 @@ class Cluster:
             timeline=timeline,
             figures=Figures(timeline),
             more_time="",
-            level_of_gap=Level.INCONCLUSIVE,
         )
         checks = [check_outages, check_recovery, check_suspects]
         checks += [check_progress] if run.options.progress_within_s else []
-        return [finding for check in checks for finding in check(run)]
+        return [*findings_of(each for check in checks for each in check(run))]
 
     def _request(self):
         key = self._random.choice(KEYS)

@@ -107,7 +107,7 @@ def test_a_partition_that_cut_nothing_is_not_credited(place, said):
     reason = why_faults_proved_nothing(options, Injected.of(stats))
     assert said in reason if said else reason is None
     (warning,) = gaps_in_effects(options, Injected.of(stats), "wait")
-    assert warning.text.startswith("partition-one affected no traffic")
+    assert warning.why.startswith("partition-one affected no traffic")
 
 
 @pytest.mark.parametrize(("caller", "is_decided"), [("worker", True), ("clients", False)])

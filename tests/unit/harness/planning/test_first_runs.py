@@ -42,21 +42,22 @@ def test_a_fault_that_the_adapter_adds_comes_after_the_kill_and_the_partition():
         varied_faults = ("clock-jump",)
 
     first, second = search(Timeless, 2)
-    assert set(first.kinds) == {"kill-leader", "partition-leader"}
+    assert set(first.kinds) == {"kill-leader", "partition-leader", "kill-all"}
     assert "clock-jump" in second.kinds
 
 
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_a_search_opens_with_a_kill_and_a_partition_and_then_racing_writes(jobs):
     first, second = search(Server, 2, jobs=jobs)
-    assert set(first.kinds) == {"kill-leader", "partition-leader"}
+    assert set(first.kinds) == {"kill-leader", "partition-leader", "kill-all"}
     assert second.options.clients > first.options.clients
     assert second.options.rate > first.options.rate
     assert second.options.time_limit_s < first.options.time_limit_s
 
 
 def test_the_opening_respects_the_faults_of_the_test():
-    assert set(search(Server, 1, faults=("all", "-partition"))[0].kinds) == {"kill-leader"}
+    (first,) = search(Server, 1, faults=("all", "-partition"))
+    assert set(first.kinds) == {"kill-leader", "kill-all"}
     assert {kind for run in search(Server, 2, faults=("pause",)) for kind in run.kinds} == {"pause"}
 
 

@@ -280,14 +280,6 @@ def test_a_search_injects_rare_faults_but_only_if_the_test_allows_them():
         assert not rare & kinds_of(searched(Server, 80, **given)[0])
 
 
-def test_a_search_soon_repeats_the_basic_faults_if_its_first_run_had_no_time_for_them():
-    def fourth_run(faults_max):
-        return searched(Server, 4, faults_max=faults_max)[0][3].options.drawn_faults
-
-    assert fourth_run(faults_max=0)[:2] == ("kill-leader", "partition-leader")
-    assert not {"kill-leader", "partition-leader"} & {*fourth_run(faults_max=2)}
-
-
 def test_the_first_run_of_a_stack_soon_kills_each_role_and_cuts_each_link():
     services = {
         "api": gong.Service("api {port} {cache.url}"),

@@ -17,7 +17,7 @@ from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.search.planning import try_out
 from tests.support.harness import varied_systems
-from tests.support.harness.planned_searches import planned_search, recipe
+from tests.support.harness.planned_searches import planned_search, recipe, result_of
 from tests.support.harness.varied_systems import capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -39,7 +39,8 @@ def prepared(runs, monkeypatch):
         faults = {} if "break" in run.options.named_faults else dict.fromkeys(run.kinds, 1)
         outcome = "undecided" if "break" in run.options.named_faults else "passed"
         choices = with_injected(dict(run.options.choices), faults)
-        return RunResult(outcome=outcome, ok=9, faults=faults, choices=choices, cpu_s=1)
+        rows = result_of(run, 1).rows
+        return RunResult(outcome=outcome, ok=9, faults=faults, choices=choices, rows=rows, cpu_s=1)
 
     monkeypatch.setattr("gong.harness.workers.placement.run_in_child", perform)
     return prepared

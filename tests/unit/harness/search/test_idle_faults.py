@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from gong.findings import Finding, Kind
 from gong.harness.faults import KINDS
@@ -10,6 +11,8 @@ from gong.harness.faults.interface import FaultStats
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.display import summary
 from gong.harness.run.job import Allowance
+from gong.harness.run.observations import Remarks
+from gong.harness.run.rows import Due, Row
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.verdicts import judge
 from gong.harness.search.tally import Tally
@@ -24,11 +27,14 @@ def judged(tmp_path):
     def result_of(*faults, effects, error=None, is_in_search=True, **options):
         counts = dict.fromkeys(faults, 1)
         stats = FaultStats(counts, effects=dict.fromkeys(faults, effects), traits=KINDS)
+        stats.survey.maintained.update(options.pop("maintained", ()))
+        failed, remarks = options.pop("failed_maintenance", {}), Remarks()
+        remarks.unreached_files += options.pop("unreached", ())
         if error:
             stats.errors[faults[0]] = [error]
         run = prepared(RunOptions(seed=1, **{"faults": ("all",), **options}))
         run = replace(run, allowance=Allowance(is_in_search=is_in_search))
-        observed = observed_with(fault_stats=stats)
+        observed = observed_with(fault_stats=stats, failed_maintenance=failed, remarks=remarks)
         observed = replace(observed, load=replace(observed.load, asked=("get", "put")))
         return judge(run, RunDirectory(scripted.path), observed)
 
@@ -101,11 +107,31 @@ def test_an_idle_fault_does_not_hide_another_reason_for_an_undecided_run(judged)
 
 def test_the_other_gaps_of_an_undecided_run_are_left_out(judged):
     passed, idle = judged("kill", effects=1), judged("disk-slow", effects=0)
-    kind = Kind.FAULT_GAP
-    gap = Finding(level="note", kind=kind, subject="snapshots", text="none", untested="snapshots")
-    printed = summary(search_of(passed, passed, idle.with_findings([*idle.findings, gap])))
+    gap = Row.missed(Due.FAULT, "snapshots", "none", "snapshots")
+    printed = summary(search_of(passed, passed, structs.replace(idle, rows=[*idle.rows, gap])))
     assert "disk-slow, which had no effect" in printed
     assert "snapshots" not in printed
+
+
+@pytest.mark.parametrize(("maintained", "is_noted"), [("transfer", False), ("snapshot", True)])
+def test_maintenance_must_succeed_in_some_run(judged, maintained, is_noted):
+    failed = judged("kill", effects=1, failed_maintenance={"transfer": "refused"})
+    result = search_of(judged("kill", effects=1, maintained=[maintained]), failed)
+    assert ("transfer never succeeded" in str(result.notes)) == is_noted
+
+
+@pytest.mark.parametrize(
+    ("declared", "is_left"), [((), True), (("gap in a fault: elsewhere",), False)]
+)
+def test_a_run_leaves_a_required_miss_to_its_search_unless_it_is_declared(
+    judged, declared, is_left
+):
+    given = {"faults": ("disk-slow",), "known_failure": declared, "unreached": ["elsewhere"]}
+    run = judged("disk-slow", effects=1, **given)
+    assert (run.outcome, bool(run.known_failures)) == ("passed", not is_left)
+    assert any(row.is_required for row in run.rows) == is_left
+    alone = judged("disk-slow", effects=1, is_in_search=False, **given)
+    assert alone.outcome == ("undecided" if is_left else "passed")
 
 
 def test_outside_a_search_idle_faults_are_more_than_a_gap(judged):

@@ -9,7 +9,7 @@ from gong.harness.cluster.network import namespaces
 from gong.harness.planning import faults
 from gong.harness.run.preparation import prepare_job
 from tests.support.harness import varied_systems
-from tests.support.harness.planned_searches import result_of
+from tests.support.harness.planned_searches import ESSENTIALS, result_of
 from tests.support.harness.varied_systems import capable_machine
 
 __all__ = ["capable_machine"]  # an automatic fixture
@@ -25,6 +25,7 @@ def test_a_missing_package_is_named_at_the_start_and_the_end(
 ):
     monkeypatch.setattr(faults, "why_no_disks", lambda _: "install fuse3")
     monkeypatch.setattr(mount, "why_not", lambda _: "install fuse3")
+    runs.fields = lambda _: {"rows": ESSENTIALS}
     done = gong(*SEARCH, "--time=1", f"--faults={named}")
     line = "this machine cannot test power cuts and disk errors: install fuse3\n"
     assert (done.code, line in done.err, line in done.out) == (0, is_told, is_told)

@@ -362,7 +362,8 @@ def test_the_next_search_tries_again_what_was_given_up(server, gong):
 def test_a_record_carries_the_remainder_and_then_begins_a_whole_round(server, gong):
     first = searched(gong, "--time=105", "--record=record")["search"]
     second = searched(gong, "--rounds=1", "--record=record")["search"]
-    assert second["earlier_share"] == first["round_share"] > 0
+    # Each search has the essentials again.
+    assert first["round_share"] > second["earlier_share"] > 0.9 * first["round_share"]
     assert server.recipes.count("racing writes") == 1
     third = searched(gong, "--rounds=1", "--record=record")["search"]
     assert (third["earlier_share"], server.recipes.count("racing writes")) == (0, 2)

@@ -13,10 +13,13 @@ import trio
 from gong.findings import Kind
 from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.files.scratch import in_use
+from gong.harness.run.checks.calls import rows_of_calls
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Due, Row
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.tally import Tally
+from tests.support.harness.planned_searches import ESSENTIALS
 from tests.support.programs import small_store
 
 pytestmark = pytest.mark.medium
@@ -27,6 +30,10 @@ SEARCH = ("run", "--system", SYSTEM, "--seed=1", "--no-virtual-time", "--jobs=1"
 
 def kept():
     return sorted(path.name for path in Path("runs").iterdir() if not path.match("search-*"))
+
+
+def did(kind, subject):
+    return {"rows": [Row.done(kind, subject)]}
 
 
 def test_only_the_first_failing_run_is_kept(runs, gong):
@@ -46,9 +53,12 @@ def test_a_failure_says_what_all_runs_covered(runs, gong):
 
 def test_a_pass_says_what_was_covered_and_keeps_only_what_its_notes_name(runs, gong):
     runs.fields = lambda seed: {
-        "satisfied": ["an election"] * (seed == 2),
-        "unsatisfied": ["a snapshot", *["an election"] * (seed != 2)],
-        "faults_skipped": {"power-cut": "no FUSE", "kill": "not drawn"},
+        "rows": [
+            Row(Due.ASSERTION, "an election", "passed" if seed == 2 else "skipped"),
+            Row.missed(Due.ASSERTION, "a snapshot"),
+            Row.missed(Due.INJECTION, "power-cut", "no FUSE"),
+            Row(Due.INJECTION, "kill", "passed" if seed == 2 else "skipped", "not drawn"),
+        ],
         "findings": [{"level": "note", "kind": "logged error", "text": f"n{seed} was slow"}],
     }
     done = gong(*SEARCH, "--search=0.05")
@@ -75,7 +85,8 @@ def test_a_pass_mentions_the_leader_only_if_there_was_one(runs, gong, changed):
 def test_a_gap_in_one_run_is_reported_only_if_no_other_run_fills_it(runs, gong, complete):
     gap = "kill was injected 2 times: it never hit the leader, so it tested no failover"
     found = {"level": "note", "kind": "gap in a fault", "subject": "kill", "text": gap}
-    runs.fields = lambda seed: {} if seed == complete else {"notes": [gap], "findings": [found]}
+    missed = {"rows": [Row.missed(Due.FAULT, "kill", gap)], "findings": [found]}
+    runs.fields = lambda seed: did(Due.FAULT, "kill") if seed == complete else missed
     assert (gap in gong(*SEARCH, "--search=0.05", "--verbose").out) == (complete is None)
 
 
@@ -83,8 +94,8 @@ def test_a_gap_in_one_run_is_reported_only_if_no_other_run_fills_it(runs, gong, 
 def test_a_role_is_called_unused_only_if_no_run_has_used_it(runs, gong, used_in):
     text = "cron never connected to another role: cron.log says:\n    starting"
     found = {"level": "note", "kind": "unused role", "subject": "cron", "text": text}
-    found["quotes"] = {"cron.log": "starting"}
-    runs.fields = lambda seed: {} if seed == used_in else {"notes": [text], "findings": [found]}
+    missed = {"rows": [Row.missed(Due.ROLE, "cron", text)], "findings": [found]}
+    runs.fields = lambda seed: did(Due.ROLE, "cron") if seed == used_in else missed
     out = gong(*SEARCH, "--search=0.05", "--verbose").out
     assert ("cron never connected" in out) == (used_in is None)
     assert kept() == ([] if used_in else ["kv-1"])
@@ -162,6 +173,7 @@ def test_wrong_arguments_are_refused_before_any_run(runs, gong, arguments, messa
 
 def test_a_maelstrom_test_may_have_more_nodes_than_other_runs(runs, gong):
     test = ("maelstrom", "test", "-w", "broadcast", "--bin", sys.executable, "--node-count=25")
+    runs.fields = lambda _: {"rows": ESSENTIALS}
     assert gong(*test, "--search=0.05", "--seed=1", "--no-virtual-time").code == 0
     assert prepare(runs.calls[0]).options.nodes == 25
 
@@ -218,7 +230,10 @@ def test_the_named_faults_get_a_bounded_extension(runs, gong, monkeypatch, limit
         return await runs(job, out)
 
     monkeypatch.setattr("gong.harness.workers.placement.run_in_child", perform)
-    runs.fields = lambda seed: {"choices": {f"named fault: {n}": n == seed for n in (1, 2, 3)}}
+    runs.fields = lambda seed: {
+        "choices": {f"named fault: {n}": n == seed for n in (1, 2, 3)},
+        **did(Due.NAMED_FAULT, str(seed)),
+    }
     done = gong(*SEARCH, f"--search={limit_s}")
     assert (len(runs.calls), done.code) == (count, 0 if count == 3 else 2)
 
@@ -278,7 +293,7 @@ def test_a_run_that_virtual_time_prevents_is_repeated_without_it(runs, gong, mon
 
 
 def test_a_pass_sums_up_the_gaps_of_its_runs_in_one_line(runs, gong):
-    gap = {"level": "note", "kind": "gap in a fault", "subject": "kill", "text": "no read"}
+    gap = Row.missed(Due.FAULT, "kill", "no read", "reads during kill")
     call = {
         "caller": "a",
         "callee": "b",
@@ -290,9 +305,7 @@ def test_a_pass_sums_up_the_gaps_of_its_runs_in_one_line(runs, gong):
     }
     runs.fields = lambda seed: {
         "tested": "a store",
-        "findings": [gap | {"untested": "reads during kill"}],
-        "notes": ["no read"],
-        "calls": {"calls": [call]},
+        "rows": [gap, *rows_of_calls({"calls": [call]})],
         "choices": {"fault: kill": False, "fault: pause": False},
     }
     runs.last = 10
@@ -349,19 +362,17 @@ def test_a_search_waits_for_a_suspicious_run_and_limits_it(runs, gong, monkeypat
 
 @pytest.mark.parametrize(("ran_in", "code"), [(1, 0), (5, 0), (None, 2)])
 def test_a_check_must_run_in_some_run(runs, gong, ran_in, code):
-    found = {"level": "note", "kind": "skipped check", "subject": "it", "text": "it was skipped"}
-    found["is_owed"] = True
-    skipped = {"checks": {"it": "skipped"}, "findings": [found], "notes": [found["text"]]}
-    runs.fields = lambda seed: {"checks": {"it": "passed"}} if seed == ran_in else skipped
+    skipped = {"rows": [Row.missed(Due.CHECK, "it", "it was skipped", is_required=True)]}
+    runs.fields = lambda seed: did(Due.CHECK, "it") if seed == ran_in else skipped
     done = gong(*SEARCH, "--search=0.05", "--verbose")
     assert (done.code, "it was skipped" in done.out) == (code, bool(code))
     assert gong(*SEARCH, "--search=0.05", "--known-failure=skipped check").code == 0
 
 
-@pytest.mark.parametrize(("subject", "closed_in"), [("kill", 4), ("kill", 0), ("", 2), ("", 0)])
-def test_a_gap_in_a_named_fault_must_be_closed_by_some_run(runs, gong, subject, closed_in):
-    found = {"level": "note", "kind": "gap in a fault", "subject": subject, "is_owed": True}
-    runs.fields = lambda seed: {} if seed == closed_in else {"findings": [found]}
+@pytest.mark.parametrize("closed_in", [4, 0])
+def test_a_gap_in_a_named_fault_must_be_closed_by_some_run(runs, gong, closed_in):
+    missed = {"rows": [Row.missed(Due.FAULT, "kill", "it missed", is_required=True)]}
+    runs.fields = lambda seed: did(Due.FAULT, "kill") if seed == closed_in else missed
     assert gong(*SEARCH, "--search=0.05").code == (0 if closed_in else 2)
 
 

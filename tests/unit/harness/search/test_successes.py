@@ -4,17 +4,16 @@ import json
 
 import pytest
 
-from gong.harness.run.checks.progress import PROMISE
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Due, Row
 from tests.support.programs import small_store
 
 pytestmark = pytest.mark.medium
 
 SEARCH = ("search", f"--system={small_store.__file__}:System", "--seed=1", "--jobs=1", "--json")
-LACKING = {"level": "note", "kind": "no success", "subject": "delete", "text": "no delete"}
 RUNS = {
-    "lacks": {"findings": [LACKING], "notes": ["no delete"]},
-    "has": {"checks": {"the operation delete": "passed"}},
+    "lacks": {"rows": [Row.missed(Due.OPERATION, "delete", "no delete", is_required=True)]},
+    "has": {"rows": [Row.done(Due.OPERATION, "delete")]},
     "other": {},
 }
 
@@ -32,26 +31,13 @@ def test_each_kind_of_operation_must_succeed_in_some_run(runs, gong, kinds, outc
     fields = [RUNS[kind] for kind in kinds.split()]
     runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
     result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
-    assert (result["outcome"], "no delete" in str(result["notes"])) == (outcome, is_noted)
+    assert (result["outcome"], "no delete" in str(result["findings"])) == (outcome, is_noted)
 
 
-@pytest.mark.parametrize("is_tested", [True, False])
-def test_the_promise_of_progress_must_be_tested_in_some_run(runs, gong, is_tested):
-    gap = LACKING | {"kind": "no progress", "subject": PROMISE, "text": "no minority"}
-    note = gap | {"level": "note", "kind": "remark", "text": "served"}
-    fields = [{"findings": [gap]}, {"findings": [note if is_tested else gap]}]
-    runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
+def test_a_search_gives_up_if_one_kind_of_operation_never_succeeds(runs, gong):
+    runs.fields = lambda _: RUNS["lacks"]
     result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
-    assert ("no minority" in str(result["notes"])) != is_tested
-
-
-@pytest.mark.parametrize(("maintained", "is_noted"), [("transfer", False), ("snapshot", True)])
-def test_maintenance_must_succeed_in_some_run(runs, gong, maintained, is_noted):
-    gap = LACKING | {"kind": "gap in a fault", "subject": "the maintenance transfer"}
-    fields = [{"maintained": [maintained]}, {"findings": [gap | {"text": "no transfer"}]}]
-    runs.fields, runs.last = lambda seed: fields[seed - 1], len(fields)
-    result = json.loads(gong(*SEARCH, "--no-virtual-time").out)
-    assert ("no transfer" in str(result["notes"])) == is_noted
+    assert (result["outcome"], result["verdict"], result["runs"]) == ("undecided", "undecided", 4)
 
 
 @pytest.mark.parametrize(

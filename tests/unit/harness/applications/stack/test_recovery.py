@@ -9,10 +9,11 @@ import trio
 
 import gong
 from gong.harness.cluster.http_responses import HttpResponse
-from gong.harness.run.checks.calls import untried_calls
+from gong.harness.run.checks.calls import rows_of_calls
 from gong.harness.run.checks.recovery import check_recovery
 from gong.harness.run.phases.answers import Answers
 from gong.harness.run.phases.recovery import ApplicationRecovery, Recovery
+from gong.harness.run.rows import findings_of
 from gong.harness.workloads import play
 from gong.harness.workloads.load import Answered, load_of
 from gong.history import Info, Ok
@@ -148,18 +149,18 @@ async def test_a_failed_key_that_the_load_no_longer_uses_is_listed_as_untested(a
     observed = observed_with(unserved=[*recovery.unserved()])
     test = SimpleNamespace(own_workload=None)
     run = SimpleNamespace(observed=observed, test=test, history=None, verdict=None)
+    run.timeline = SimpleNamespace(names=[])
     (finding,) = check_recovery(run)
     assert (finding.level.outcome, finding.untested) == ("passed", "the recovery of 1 key")
 
 
 def test_a_search_names_the_calls_that_none_of_its_runs_has_hit():
-    def run(hit):
+    def rows(hits):
         call = {"caller": "api", "callee": "db", "seen": 1}
-        return {
-            "calls": [
-                call | {"request": r, "tried": r == hit, "may_write": r < "d"} for r in "abcd"
-            ]
-        }
+        for hit in hits:
+            calls = [call | {"request": r, "tried": r == hit, "may_write": r < "d"} for r in "abcd"]
+            yield from rows_of_calls({"calls": calls})
 
-    assert untried_calls([run("a"), None, run("b")]).text.endswith("something:\n    api → db: c")
-    assert untried_calls(map(run, "abc")) is None
+    (untried,) = findings_of(rows("ab"))
+    assert untried.text.endswith("something:\n    api → db: c")
+    assert [*findings_of(rows("abc"))] == []

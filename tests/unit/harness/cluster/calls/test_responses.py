@@ -7,7 +7,8 @@ from gong.harness.cluster.calls.tracking import Calls, Conversation
 from gong.harness.faults.coverage.calls import CallCoverage, at_empty_poll, point_of
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.plan import Moment
-from gong.harness.run.checks.calls import untried_calls
+from gong.harness.run.checks.calls import rows_of_calls
+from gong.harness.run.rows import findings_of
 from tests.support.harness.wire_messages import postgres, resp
 
 SECOND = 10**9
@@ -94,11 +95,12 @@ def test_a_fault_at_an_empty_poll_counts_only_until_the_poll_finds_work():
     coverage.tried[point_of(at_empty_poll("lose-response"), call)] += 1
     coverage.learn(calls.seen, {}, calls.contents)
     assert coverage.tries(point_of("lose-response", call)) == 1
-    assert '"LPOP jobs" (no fault lost a response' in untried_calls([coverage.as_json()]).text
+    (untried,) = findings_of(rows_of_calls(coverage.as_json()))
+    assert '"LPOP jobs" (no fault lost a response' in untried.text
     coverage.learn(calls.seen, {}, offered(poll, b"$-1\r\n", poll, b"$1\r\n7\r\n")[0].contents)
     assert coverage.tries(point_of("lose-response", call)) == 0
     coverage.lost[call] += 1
-    assert untried_calls([coverage.as_json()]) is None
+    assert [*findings_of(rows_of_calls(coverage.as_json()))] == []
 
 
 def test_no_fault_learns_or_holds_the_calls_of_gongs_own_reads():

@@ -18,7 +18,7 @@ def test_a_pass_does_not_claim_that_snapshots_were_tested():
     stats = FaultStats(survey=Survey(presumes_snapshots=True))
     (plain,) = gaps_in_drills(RunOptions(), Injected.of(stats))
     assert plain.untested.startswith("snapshots")
-    assert "declare `varied_maintenance`" in plain.text
+    assert "declare `varied_maintenance`" in plain.why
     (tuned,) = gaps_in_drills(RunOptions(settings=("kept=1",)), Injected.of(stats))
     assert tuned.untested == "whether a snapshot was sent"
 
@@ -28,4 +28,4 @@ def test_maintenance_gets_a_warning_until_it_has_succeeded():
     cluster = Mock(stats=stats, maintain=AsyncMock(side_effect=[StartError("refused"), None]))
     for expected in ["the admin operation compact never succeeded in the scenario: refused"], []:
         trio.run(Work(cluster, Mock(), 1).perform, "compact", 1, Random(0))
-        assert [each.text for each in gaps_in_drills(RunOptions(), Injected.of(stats))] == expected
+        assert [each.why for each in gaps_in_drills(RunOptions(), Injected.of(stats))] == expected

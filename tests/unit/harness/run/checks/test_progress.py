@@ -13,6 +13,7 @@ from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.observations import Observed
+from gong.harness.run.rows import findings_of
 from gong.harness.run.topology import Topology
 from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.timeline import Timeline
@@ -65,9 +66,8 @@ def findings(tmp_path):
             nodes=NODES,
             topology=Topology(),
             more_time="wait",
-            level_of_gap=Level.INCONCLUSIVE,
         )
-        found = check_progress(run)
+        found = [*findings_of(check_progress(run))]
         levels = {
             "failures": Level.FAILURE,
             "suspected": Level.SUSPECT,
