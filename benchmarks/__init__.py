@@ -6,4 +6,4 @@
 import os
 
 # A proof that the verifier rejects must end a benchmark, and not count as one more undecided history.
-os.environ["GONG_STRICT_PROOFS"] = "1"
+os.environ["GONG_STRICT_PROOFS"] = os.environ["GONG_STRICT_BUGS"] = "1"

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 lazy from concurrent.futures import Executor
 
+from gong.bugs import noting_bugs
 from gong.checker.budget import Budget
 from gong.checker.formal import INITIAL, Initial, case_of, verdict_on
 from gong.checker.known.conclusion import Declared
@@ -74,4 +75,5 @@ def check(
         trust_stamps=trust_stamps, effect_within_s=effect_within_s,
     )  # fmt: skip
     declared = Declared.read(known_failure, case.model)
-    return declared.concluded(case, verdict_on(case))
+    with noting_bugs():
+        return declared.concluded(case, verdict_on(case))

@@ -90,8 +90,9 @@ def case_of(
 def verdict_on(case: Case) -> Verdict:
     """Decide the case. A history whose very meaning is open has no verdict unless its readings agree."""
     with trusting_recorder_of(case.given):
-        verdict = pipeline.finish(case)
-        doubt = doubt_from(_readings(case, verdict), verdict, case)
+        verdict, doubt = pipeline.finish(case), None
+        with pipeline.questioning(verdict):
+            doubt = doubt_from(_readings(case, verdict), verdict, case)
     if doubt is None:
         return verdict
     return Undecided(doubt.text, verdict.statistics, doubt=Kind(doubt.kind))

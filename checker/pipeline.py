@@ -1,8 +1,11 @@
 """The stages of a check, in their order. Their code is in `gong.checker.stages`."""
 
 from collections.abc import Iterable
+from contextlib import AbstractContextManager, nullcontext
 
 from gong.checker.budget import Budget, Meter
+from gong.checker.errors import CheckerError
+from gong.checker.explain.optional import optional
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.model import Model
 from gong.checker.stages import doubts
@@ -11,7 +14,7 @@ from gong.checker.stages.confirmation import confirm
 from gong.checker.stages.decision import decide, decide_guarantee, preload
 from gong.checker.stages.explanation import explain, with_counts
 from gong.checker.support.progress import note_violation
-from gong.checker.verdict import Verdict
+from gong.checker.verdict import Invalid, NotLinearizable, Verdict
 from gong.history import Operation
 
 
@@ -22,7 +25,8 @@ def _run_stages(case: Case) -> Verdict:
         decision = case.within_limits(lambda: decide(validate(case)))
         doubts.reject_false_violation(case, decision)
         verdict, unshrunk = confirm(case, decision)
-        verdict = doubts.of_ignored_fields(case, verdict)
+        with questioning(verdict):
+            verdict = doubts.of_ignored_fields(case, verdict)
     return explain(case, verdict, unshrunk)
 
 
@@ -47,4 +51,15 @@ def finish(case: Case) -> Verdict:
     if isinstance(case.model, GuaranteeModel):  # such a model decides and explains by itself
         verdict, case.names.history = decide_guarantee(case, case.model)
         return with_counts(verdict, case.history)
-    return doubts.of_recording(case, _run_stages(case))
+    verdict = _run_stages(case)
+    with questioning(verdict):
+        return doubts.of_recording(case, verdict)
+    return verdict  # type: ignore[unreachable]
+
+
+def questioning(verdict: Verdict) -> AbstractContextManager[None]:
+    """Enclose a step that could change the outcome. A violation survives a bug in it, but a pass does not."""
+    if not isinstance(verdict, NotLinearizable | Invalid):
+        return nullcontext()
+    # Such a step may also refuse the input.
+    return optional("finish the check of the violation", CheckerError)

@@ -5,6 +5,7 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
+from gong.bugs import PLEASE_REPORT
 from gong.command_line import ExitCode as ExitCode
 from gong.harness.errors import InputError, WorkLost
 from gong.harness.formatting.terminal import echo
@@ -58,7 +59,5 @@ def report_crash(error: BaseException) -> ExitCode:
         echo(f"{ERROR_PREFIX}{full}", err=True)
         return ExitCode.WRONG_INPUT
     traceback.print_exception(error)
-    echo(
-        f"{ERROR_PREFIX}this is a bug in gong; please report it with the traceback above", err=True
-    )
+    echo(f"{ERROR_PREFIX}{PLEASE_REPORT}", err=True)
     return ExitCode.DEFECT

@@ -118,6 +118,8 @@ def _session(tmp_path_factory):
         patch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.mktemp("cache")))
         # A proof that the verifier rejects fails the test, also in the commands that it starts.
         patch.setenv("GONG_STRICT_PROOFS", "1")
+        # So does an exception in a step after a verdict, which users only see on stderr.
+        patch.setenv("GONG_STRICT_BUGS", "1")
         yield
 
 
@@ -125,6 +127,14 @@ def _session(tmp_path_factory):
 def wrong_proofs(monkeypatch):
     """Lets the verifier reject a proof as it does for users, in a test whose model or engine is wrong."""
     monkeypatch.delenv("GONG_STRICT_PROOFS")
+
+
+@pytest.fixture
+def break_step(monkeypatch):
+    """Makes gong's own code raise where it calls the named function, and lets it go on as for users."""
+    monkeypatch.delenv("GONG_STRICT_BUGS")
+    # A function of a test would count as the user's code.
+    return lambda name: monkeypatch.setattr(name, None)
 
 
 @pytest.fixture

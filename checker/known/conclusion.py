@@ -6,6 +6,7 @@ from typing import Final, Self
 
 from gong.checker.doubting.survey import doubts_in
 from gong.checker.model import Model
+from gong.checker.pipeline import questioning
 from gong.checker.stages.case import Case
 from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Undecided, Verdict
 from gong.conclusion import Declaration, conclude
@@ -37,6 +38,11 @@ class Declared:
 
     def concluded(self, case: Case, verdict: Verdict) -> Verdict:
         """Return the verdict whose `outcome` counts. The case has the history that was decided."""
+        with questioning(verdict):
+            return self._concluded(case, verdict)
+        return verdict  # type: ignore[unreachable]
+
+    def _concluded(self, case: Case, verdict: Verdict) -> Verdict:
         if isinstance(verdict, Undecided):
             return self._of_undecided(verdict)
         violations: list[KnownFailure] = []

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from math import inf
 
+from gong.bugs import has_bugs
 from gong.checker.doubting.survey import clients_of
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.follow_up.damage import with_damage
@@ -41,6 +42,8 @@ def accepted_violations[Violation: NotLinearizable | Invalid](
             return [], _with_line(verdict, f"No known failure covers this: {each.name}.")
         first_line = each.text.partition("\n")[0]
         known.setdefault(each.name, KnownFailure(declared.given, each.name, first_line))
+    if has_bugs():  # the step that has raised might have named a worse anomaly
+        return [], _with_line(verdict, "No known failure covers this, because gong has met a bug.")
     if unchecked := rest.account.describe_unjudged(rest.history):
         name, first = next(iter(known.items()))
         known[name] = replace(first, text=f"{first.text} {unchecked}.")

@@ -5,6 +5,7 @@ from dataclasses import replace
 from time import perf_counter
 
 from gong.checker.explain.explanation import Anomaly
+from gong.checker.explain.optional import optional
 from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.shrink.explaining import current_explaining
 from gong.checker.stages import doubts
@@ -22,12 +23,14 @@ def explain(case: Case, verdict: Verdict, unshrunk: Unshrunk | None) -> Verdict:
         case NotLinearizable():
             return _explain_violation(case, verdict, unshrunk)
         case Invalid():
-            return _with_origin(case, verdict)
+            with optional("explain the verdict"):
+                return _with_origin(case, verdict)
         case Undecided() if verdict.hard_keys and case.options.consistency == "linearizable":
             from gong.checker.linearizability.facts.decide import helpful_facts
 
-            facts = helpful_facts(listed(case.history), case.options.assumptions)
-            return replace(verdict, helpful_facts=facts)
+            with optional("say what would help the check"):
+                facts = helpful_facts(listed(case.history), case.options.assumptions)
+                return replace(verdict, helpful_facts=facts)
     return verdict
 
 
@@ -46,9 +49,11 @@ def _explain_violation(case: Case, verdict: NotLinearizable, unshrunk: Unshrunk 
                         unshrunk.task.meter = allowance
                     verdict = _with_smaller_core(case, verdict, unshrunk)
                 verdict = _with_origin(case, verdict)
-        if case.is_distrusted and (explaining.is_interrupted or not case.options.shrink):
-            verdict = _as_part(case, verdict)
-        return doubts.of_class(case, verdict)
+        with optional("explain the verdict"):
+            if case.is_distrusted and (explaining.is_interrupted or not case.options.shrink):
+                verdict = _as_part(case, verdict)
+            verdict = doubts.of_class(case, verdict)
+    return verdict
 
 
 def _as_part(case: Case, verdict: NotLinearizable) -> NotLinearizable:

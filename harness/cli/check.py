@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 import click
 
+from gong.bugs import surviving
 from gong.checker import (
     ENGINES,
     Budget,
@@ -484,7 +485,8 @@ def _write_files(
         with suppress(KeyboardInterrupt):
             from gong.harness.cli.outputs import write_files  # noqa: PLC0415 - if asked
 
-            write_files(judged, report, files, *paths, reading=options.reading())
+            with surviving("write the files of the check"):
+                write_files(judged, report, files, *paths, reading=options.reading())
             return
     names = " and ".join(str(path) for path in paths if path)
     echo(f"Ctrl-C came before gong had written {names}.", err=True)
@@ -565,7 +567,8 @@ def _check_store(
         others = [{"name": run.name, "reason": run.reason} for run in skipped]
         _print_json({"files": [report.result for report in reports], "skipped": others})
     if html_path is not None:
-        stores.write_index(html_path, ", ".join(arguments), reports, skipped)
+        with surviving("write the index"):
+            stores.write_index(html_path, ", ".join(arguments), reports, skipped)
     codes = {report.code for report in reports}
     if any(run.has_history for run in skipped):
         codes.add(ExitCode.WRONG_INPUT)

@@ -2,13 +2,13 @@
 
 import dataclasses
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import nullcontext
 from functools import partial
 from time import monotonic
 from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
+from gong.bugs import noting_bugs, surviving
 from gong.checker import (
     Budget,
     CheckerError,
@@ -28,6 +28,7 @@ from gong.checker.input.faithful import trusting_recorder_of
 from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
 from gong.checker.input.keys import with_keys_for
 from gong.checker.linearizability.shrink.explaining import Explaining, explaining_with
+from gong.checker.pipeline import questioning
 from gong.checker.stages.engines import tracing
 from gong.checker.stages.explanation import with_counts
 from gong.checker.support.garbage import without_gc
@@ -65,6 +66,13 @@ class Checked(NamedTuple):
 
     def in_words(self) -> str:
         """Return the verdict and its explanation for the terminal."""
+        with surviving("describe the result"):
+            return self._in_words()
+        result = self.result  # type: ignore[unreachable]
+        said = result["reason"] or (result["counterexample"] or {}).get("explanation", "")
+        return "\n  ".join((f"{result['outcome']}: {result['verdict']}", *said.split("\n")))
+
+    def _in_words(self) -> str:
         result = self.result
         if self.specification is None:
             return f"undecided: {result['reason']}"
@@ -157,6 +165,7 @@ def check_files(
         as_input_error(CheckerError, where=name),
         reporting_errors_of(specified.model),
         trusting_recorder_of(history),
+        noting_bugs(),
     ):
         started, history = monotonic(), with_keys_for(history, specified.model)
         with tracing(trace), showing_progress(name, lambda: first_line.is_shown):
@@ -166,7 +175,7 @@ def check_files(
         check_s = monotonic() - started - getattr(verdict, "shrinking_s", 0.0)
         reviewed: dict[str, Any] = {"notes": []}
         # Only with an inferred model can the review change the verdict.
-        with nullcontext() if specified.inference else explaining.optional():
+        with questioning(verdict) if specified.inference else explaining.optional():
             verdict, specified, reviewed = _reviewed(
                 verdict, history, specified, budget, started, **options
             )
@@ -181,7 +190,9 @@ def check_files(
             reviewed |= caveats_of(verdict, history, specified, reviewed["notes"])
             remarks = remarks_on(verdict, history, specified)
         case_for = partial(case_of, history, specified.model, budget=budget, **options)
-        concluded = acceptance.concluded(verdicts | {name: verdict}, case_for)
+        concluded = verdicts | {name: verdict}
+        with questioning(verdict):
+            concluded = acceptance.concluded(concluded, case_for)
         evidence_s = monotonic() - started - check_s
     result = {
         **_result(verdict, specified, load_s=load_s, check_s=check_s, evidence_s=evidence_s),
@@ -281,7 +292,7 @@ def _verdicts(
     with (
         # The checks that such a model makes itself do not give its verdict.
         explaining_with(None if isinstance(model, GuaranteeModel) else explaining),
-        explaining.optional(),
+        explaining.interruptible(),
     ):
         for name in names:
             if not explaining.is_interrupted:

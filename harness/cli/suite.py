@@ -10,6 +10,7 @@ import click
 import msgspec
 import trio
 
+from gong.bugs import surviving
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import OneSpelling, out_option
 from gong.harness.cli.numbers import SECONDS
@@ -188,13 +189,15 @@ def command(
         result = suite.result
     if keep_passed is not None:
         prune_suites(out, keep_passed)
-    if junit is not None:
-        junit.write_bytes(as_junit(result))
-    if markdown is not None:
-        markdown.write_text(as_markdown(result))
-    echo(msgspec.json.encode(result) if as_json else as_text(result))
-    if shows_stats and any(each.run for each in result.runs):
-        _show_stats(suite.path, is_on_stderr=as_json)
+    with surviving("write the summary to a file", unless=lambda why: isinstance(why, OSError)):
+        if junit is not None:
+            junit.write_bytes(as_junit(result))
+        if markdown is not None:
+            markdown.write_text(as_markdown(result))
+    with surviving("summarize the suite"):
+        echo(msgspec.json.encode(result) if as_json else as_text(result))
+        if shows_stats and any(each.run for each in result.runs):
+            _show_stats(suite.path, is_on_stderr=as_json)
     if not result.is_complete:
         echo("To continue with unchanged code, run the same command with --resume.", err=True)
     return CODES[result.outcome]
@@ -202,10 +205,11 @@ def command(
 
 def _write_index(suite: Path) -> None:
     """Write the page that lists the runs. A failure to do so does not change the suite's outcome."""
-    try:
-        write_overview(suite)
-    except ReportError as error:
-        echo(f"gong: {error}", err=True)
+    with surviving("write the list of runs"):
+        try:
+            write_overview(suite)
+        except ReportError as error:
+            echo(f"gong: {error}", err=True)
 
 
 def _show_stats(suite: Path, *, is_on_stderr: bool) -> None:

@@ -9,11 +9,13 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from gong.findings import Kind
 from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.internal_errors import INTERNAL_ERRORS_FILE
 from gong.harness.search.record.contents import PAGE_FILE, RECORD_FILE, SearchEntry, read_record
 from gong.harness.search.record.page import matrices_of
 from gong.harness.suite.results import SuiteResult
@@ -22,7 +24,12 @@ from gong.harness.suite.store import STATE_FILE, SuiteDirectory
 _DEPTH_MAX: Final = 5
 _RUN_NAME: Final = re.compile(r"(?!suite-|search-).+-\d{8}T\d{6}Z-\d+(-\d+)?")
 _SHRINK_NAME: Final = re.compile(r"shrink-\d{8}T\d{6}Z-\w+")
-_LINKED: Final = {"report.html": "report", "history.jsonl": "history", "result.json": "result"}
+_LINKED: Final = {
+    "report.html": "report",
+    "history.jsonl": "history",
+    "result.json": "result",
+    INTERNAL_ERRORS_FILE: "traceback",
+}
 SEARCH_FILES: Final = {PAGE_FILE: "page", RECORD_FILE: "record"}
 
 
@@ -183,6 +190,8 @@ def _read_run(path: Path, relative: str, files: set[str]) -> Run:
         return run
     run.outcome, anomaly = result.outcome, result.anomaly if result.counterexample else None
     run.details = anomaly or result.reason or _caveats(result)
+    bugs = [each.text for each in result.findings if each.kind == Kind.INTERNAL_ERROR]
+    run.details = "; ".join(filter(None, dict.fromkeys([run.details, *bugs[:1]])))
     run.operations, run.seconds = result.operations, result.seconds
     return run
 

@@ -17,6 +17,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
+from gong.bugs import surviving
 from gong.findings import Kind
 from gong.harness.concurrency.interrupts import discard_lost_output
 from gong.harness.formatting.plurals import count_of, times
@@ -167,12 +168,15 @@ def summary(result: RunResult, *, is_verbose: bool = False) -> str:
 
     With `is_verbose`, it also has all remarks and figures, a row for each fault, and the errors.
     """
-    if is_verbose:
-        return _summary(result, _VERBOSE)
-    if not sys.stdout.isatty() or result.outcome == "passed" or result.run is None:
-        return _summary(result, _DETAILS[0])
-    texts = [_summary(result, detail) for detail in _DETAILS]
-    return next(filter(_fits_screen, texts), texts[-1])
+    with surviving("summarize the run"):
+        if is_verbose:
+            return _summary(result, _VERBOSE)
+        if not sys.stdout.isatty() or result.outcome == "passed" or result.run is None:
+            return _summary(result, _DETAILS[0])
+        texts = [_summary(result, detail) for detail in _DETAILS]
+        return next(filter(_fits_screen, texts), texts[-1])
+    parts = result.reason, result.counterexample and result.counterexample.explanation, result.run  # type: ignore[unreachable]
+    return without_escape_codes("\n".join(filter(None, (result.outcome.upper(), *parts))))
 
 
 def _fits_screen(text: str) -> bool:

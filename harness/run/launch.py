@@ -13,6 +13,7 @@ from typing import Any
 
 import trio
 
+from gong.bugs import noting_bugs, surviving
 from gong.harness.errors import InputError
 from gong.harness.exit_codes import ERROR_PREFIX, ExitCode
 from gong.harness.faults.fault import Need
@@ -35,6 +36,7 @@ from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.set_up.reuse import starting_point
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.internal_errors import store_tracebacks, with_notes_on
 from gong.harness.run.stored.masking import mask_files, masked_result
 from gong.harness.run.supervised.inputs import preloaded_runner, store_real_shell
 from gong.harness.run.supervised.parent import (
@@ -204,7 +206,8 @@ def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -
         announce(finished)
         return finished
     mask_files(directory.path, run.secrets)  # the servers have written to their files until now
-    write_run_report(directory.path)
+    with surviving("write the report"):
+        write_run_report(directory.path)
     if observed.problem != problem_before:  # for example, a fault could not be undone
         echo(run.secrets.masked_text(f"{ERROR_PREFIX}{observed.problem}"), err=True)
     return finished
@@ -291,12 +294,19 @@ def save(
 ) -> FinishedRun:
     """Store the result and the report, and remove the nodes' data if the run has passed."""
     secrets = secrets or Secrets()
-    if result.outcome == "passed" and not keeps_data:
-        directory.remove_data()
-    if result.outcome == "failed" and result.virtual_time is None:
-        store_real_shell(directory.path)
-    mask_files(directory.path, secrets)
-    return _store(directory, result, secrets, report)
+    with noting_bugs() as bugs:
+        with surviving("finish the run's directory"):
+            if result.outcome == "passed" and not keeps_data:
+                directory.remove_data()
+            if result.outcome == "failed" and result.virtual_time is None:
+                store_real_shell(directory.path)
+        is_masked = False
+        with surviving("mask the secrets in the run's files"):
+            mask_files(directory.path, secrets)
+            is_masked = True
+    store_tracebacks(directory.path, bugs, secrets)
+    # The report quotes the logs.
+    return _store(directory, with_notes_on(result, bugs), secrets, report if is_masked else "never")
 
 
 def _store(
@@ -305,5 +315,9 @@ def _store(
     result = masked_result(result, secrets)
     directory.write_result(result)
     if report == "always" or (report == "unless-passed" and result.outcome != "passed"):
-        write_run_report(directory.path)
+        with noting_bugs() as bugs, surviving("write the report"):
+            write_run_report(directory.path)
+        if bugs:
+            store_tracebacks(directory.path, bugs, secrets)
+            return _store(directory, with_notes_on(result, bugs), secrets, "never")
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])

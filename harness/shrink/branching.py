@@ -22,6 +22,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.bugs import surviving
 from gong.checker.budget import sharing_memory
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.failure import locate_failure
@@ -199,7 +200,8 @@ def explain(
         found.moments = [each for each in found.moments if each.branches or each.diverged]
         if any(each.branches for each in found.moments):
             (run / BRANCHES).write_bytes(msgspec.json.encode(found) + b"\n")
-            write_run_report(run)
+            with surviving("write the report"):
+                write_run_report(run)
     return found, window_stories(run, history, failure, found, _ROWS_MAX)
 
 

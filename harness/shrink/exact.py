@@ -13,6 +13,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.bugs import surviving
 from gong.findings import Finding, Kind, Level
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.attribution import set_up_of
@@ -83,7 +84,8 @@ class ExactShrinking:
         self._remove_others()
         self._mark_as_shrunk()
         for each in (*self._others, *([self._search.failure] if self._search else ())):
-            write_run_report(Path(str(each.run)))
+            with surviving("write the report"):
+                write_run_report(Path(str(each.run)))
         return self._result(budget_s)
 
     def _mark_as_shrunk(self) -> None:

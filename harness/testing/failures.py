@@ -23,6 +23,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
+from gong.bugs import surviving
 from gong.checker import Model, Verdict
 from gong.checker.stages.case import HasOperations
 from gong.harness.run.user_tests.references import UNNAMED, model_name
@@ -100,7 +101,7 @@ class Failures:
         """
         # Imported here because a test that only looks up seeds needs none of them.
         from gong.harness.formatting.verdict_json import as_json  # noqa: PLC0415
-        from gong.harness.report import write_history_report  # noqa: PLC0415
+        from gong.harness.report import ReportError, write_history_report  # noqa: PLC0415
         from gong.harness.report.linearization import source_of  # noqa: PLC0415
         from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415
 
@@ -114,24 +115,27 @@ class Failures:
         except ValueError, TypeError:  # JSON cannot represent every Python value
             path = path.with_suffix(".cbor")
             save(path, history)
-        said = _NOT_JUDGED if verdict is None else as_json(with_faults(verdict, history, model))
-        judged = {**said, "model": name, "consistency": consistency}
-        if judged.get("valid"):
-            judged["reason"] = "The test failed, although its history has the guarantee."
-        write_history_report(
-            report_of(path),
-            replace(history, source=shown(path)),
-            judged,
-            model=name,
-            logs=logs,
-            orders=None if model is None else source_of(history, model, judged, verdict),
-        )
+        with surviving("write the report", unless=lambda why: isinstance(why, ReportError)):
+            said = _NOT_JUDGED if verdict is None else as_json(with_faults(verdict, history, model))
+            judged = {**said, "model": name, "consistency": consistency}
+            if judged.get("valid"):
+                judged["reason"] = "The test failed, although its history has the guarantee."
+            write_history_report(
+                report_of(path),
+                replace(history, source=shown(path)),
+                judged,
+                model=name,
+                logs=logs,
+                orders=None if model is None else source_of(history, model, judged, verdict),
+            )
         self._forget_old(path.parent)
 
     def keep_run(self, path: Path, run: Path) -> None:
         """Copy the history of a run to `path`, and its report, result and logs next to it."""
         self._make(path.parent)
-        for name in _OF_RUN:
+        for name in (
+            each for each in _OF_RUN if (run / each).exists()
+        ):  # the report may have failed
             with written_whole(_beside(path, name)) as file:
                 file.write((run / name).read_bytes())
         self.keep_logs(path, run / "logs")

@@ -9,6 +9,7 @@ from typing import Any, Final
 from gong.checker import Counterexample, Model, Verdict
 from gong.checker.budget import Meter
 from gong.checker.explain.explanation import Anomaly
+from gong.checker.explain.optional import optional
 from gong.checker.follow_up.before_faults import remark_on_beginning
 from gong.checker.follow_up.damage import with_damage, with_line
 from gong.checker.follow_up.final_reads import final_reads_of
@@ -54,23 +55,25 @@ def with_faults[V: Verdict](
         return verdict
     found = replace(found, explanation=found.without_faults, fault_lines=0)
     if model is not None:
-        recovery = _recovery(history)
-        meter = meter or own_allowance(len(history.operations))
-        found = with_damage(found, history, model, recovery, meter)
-        if consistency and recovery.faults:
-            first = recovery.faults[0][0]
-            remark = remark_on_beginning(
-                found, history, model, guarantee=consistency, first_fault=first, meter=meter
-            )
-            found = with_line(found, remark)
-    timeline = Timeline(history)
-    lines = _read_at_follower(found, timeline)
-    lines += faults_in_words(
-        found, history, is_of_state=is_of_state, blamed=blamed, is_in_order=is_in_order
-    )
-    unclear = (m.f for m in timeline.unpaired if m.may_be_fault)
-    if names := [*dict.fromkeys(unclear)]:
-        lines.append(f"gong cannot tell whether these events were faults: {listed(names)}.")
+        with optional("look for lost writes"):
+            recovery, meter = _recovery(history), meter or own_allowance(len(history.operations))
+            found = with_damage(found, history, model, recovery, meter)
+            if consistency and recovery.faults:
+                first = recovery.faults[0][0]
+                remark = remark_on_beginning(
+                    found, history, model, guarantee=consistency, first_fault=first, meter=meter
+                )
+                found = with_line(found, remark)
+    lines: list[str] = []
+    with optional("compare the violation with the faults"):
+        timeline = Timeline(history)
+        lines += _read_at_follower(found, timeline)
+        lines += faults_in_words(
+            found, history, is_of_state=is_of_state, blamed=blamed, is_in_order=is_in_order
+        )
+        unclear = (m.f for m in timeline.unpaired if m.may_be_fault)
+        if names := [*dict.fromkeys(unclear)]:
+            lines.append(f"gong cannot tell whether these events were faults: {listed(names)}.")
     text = "\n".join((found.explanation, *lines))
     added = text.count("\n") - found.explanation.count("\n")
     explained = replace(found, explanation=text, fault_lines=added)

@@ -131,6 +131,10 @@ class _Worker:
         require_space(Path(gettempdir()))  # the worker's output is there
         last = " ".join(errors.strip().splitlines()[-2:])
         reason = f"exit status {status}: {last}"
+        if (
+            status == ExitCode.DEFECT
+        ):  # the run may have had a failure, so no other run makes up for it
+            return RunResult.of_finding(Finding(Level.SUSPECT, reason, kind=Kind.INTERNAL_ERROR))
         # The kernel may have killed it in a check that needed too much memory.
         kind = Kind.NOT_CHECKED if status < 0 else Kind.CUT_SHORT
         return RunResult.of_finding(Finding(Level.INCONCLUSIVE, reason, kind=kind))

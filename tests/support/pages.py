@@ -228,7 +228,7 @@ def open_page(name, steps, folder):
     with subprocess.Popen(
         ["bash", "-o", "pipefail"],
         cwd=folder,
-        env={**inherited, "PATH": path},
+        env={**inherited, "PATH": path, "GONG_STRICT_BUGS": "1"},
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from gong.checker.budget import WORK_PER_S, Meter
+from gong.checker.explain.optional import optional
 from gong.checker.verdict import NotLinearizable
 
 _LEAST_WORK: Final = 3_000_000
@@ -39,8 +40,14 @@ class Explaining:
         return self.allowance
 
     @contextmanager
-    def optional(self) -> Iterator[None]:
-        """Enclose a stage without which the verdict still stands."""
+    def optional(self, step: str = "explain the verdict") -> Iterator[None]:
+        """Enclose a stage without which the verdict still stands, so that Ctrl-C or a bug ends only it."""
+        with self.interruptible(), optional(step):
+            yield
+
+    @contextmanager
+    def interruptible(self) -> Iterator[None]:
+        """Go on after the block if Ctrl-C ends it, and the caller has asked for that."""
         try:
             yield
         except KeyboardInterrupt:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum, auto
 from itertools import dropwhile
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from gong.checker import Anomaly, Model, find_model
@@ -184,7 +185,7 @@ def may_have_losses(reads: FinalReads, model: Model | None, options: RunOptions)
 def may_hide_writes(history: History, reads: FinalReads, model: Model, options: RunOptions) -> bool:
     """Return whether the final reads miss a write, although the guarantee allows no stale reads."""
     if not (is_decisive := accepts_stale_reads(options)):
-        first = bisect_left(history.operations, reads.began, key=lambda each: each.call_time)
+        first = bisect_left(history.operations, reads.began, key=attrgetter("call_time"))
         latest = history.operations[max(0, first - _LATEST_MAX) :]
         history = replace(history, operations=latest, columns=None)
     try:

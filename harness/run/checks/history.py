@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from msgspec import structs
 
+from gong.bugs import surviving
 from gong.checker import (
     Budget,
     CheckerError,
@@ -149,12 +150,26 @@ def check_run(
         if isinstance(found, Undecided):
             checked.invariants_undecided = found.reason
             verdict = min(found, verdict, key=rank)
+    with surviving("look for mistakes in the test"):
+        verdict = _questioned(verdict, workload, history, observed, checked)
+    return verdict, checked
+
+
+def _questioned(
+    verdict: Verdict,
+    workload: Workload | None,
+    history: History,
+    observed: Observed,
+    checked: Checked,
+) -> Verdict:
+    """Return the verdict unless a mistake in the test explains it, and note what may explain it."""
+    model, invariants = (workload.model, workload.invariants) if workload else (None, ())
     is_violated = isinstance(verdict, NotLinearizable | Invalid)
     if mistake := find_mistake(
         history, observed.start.client, model, invariants, is_violated=is_violated
     ):
         checked.doubts.clear()  # the mistake may have caused them
-        return Undecided(mistake, doubt=Kind.MISTAKE), checked
+        return Undecided(mistake, doubt=Kind.MISTAKE)
     if isinstance(verdict, Linearizable) and verdict.caveat:
         checked.hints.append(verdict.caveat)
     elif isinstance(verdict, NotLinearizable) and verdict.confirmation and not verdict.is_confirmed:
@@ -168,7 +183,7 @@ def check_run(
                 f"Every {name} returned None. If it should have a result, check that the client's "
                 "method returns it."
             )
-    return verdict, checked
+    return verdict
 
 
 def model_used(workload: Workload | None, history: History) -> Model | None:
@@ -187,11 +202,10 @@ def _check_with_model(
     budget = budget_of(options)
     with placeholders_as_values() as reads:
         verdicts = {name: check_model(model, history, name, budget) for name in names}
-        doubts = dict.fromkeys(
-            doubt
-            for name, each in verdicts.items()
-            for doubt in doubts_about(each, history, model, budget=budget, consistency=name)
-        )
+        doubts: list[Finding] = []
+        with surviving("look for doubts about the verdict"):
+            for name, each in verdicts.items():
+                doubts += doubts_about(each, history, model, budget=budget, consistency=name)
     checked.guarantee = worst(verdicts)
     verdict = verdicts.pop(checked.guarantee)
     checked.notes += (
@@ -202,7 +216,7 @@ def _check_with_model(
             f"A read returned {show(reads[0].output)}, which no operation wrote. If that is not "
             "damaged data, make the client return None for a missing value, and raise errors."
         )
-    return verdict, [*doubts]
+    return verdict, [*dict.fromkeys(doubts)]
 
 
 def guarantees_of(

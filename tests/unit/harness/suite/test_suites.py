@@ -120,6 +120,13 @@ def test_a_suite_lists_its_runs_in_a_page(runs, gong):
     assert "1 passed" in page.read_text()
 
 
+@pytest.mark.parametrize("step", ["write_overview", "as_markdown", "as_text"])
+def test_a_bug_in_a_page_leaves_the_status_to_the_runs(runs, gong, break_step, step):
+    break_step(f"gong.harness.cli.suite.{step}")
+    done = gong(*BOTH, "--markdown=s.md")
+    assert (done.code, "this is a bug in gong" in done.err) == (1, True)
+
+
 def test_a_budget_ends_the_suite(runs, gong):
     assert gong("suite", "--system", GOOD, "--budget=0.05").code == 0
     assert runs.calls

@@ -48,6 +48,25 @@ def test_a_wrong_result_in_any_phase_fails_the_test(pytester, broken, subtests):
     assert len([*pytester.path.glob("gong-failures/*/report.html")]) == bool(broken)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "step",
+    [
+        "gong.checker.stages.explanation._with_origin",
+        "gong.harness.timeline.fault_context.with_damage",
+        "gong.harness.report.stored.render",
+    ],
+)
+def test_a_bug_in_gong_loses_neither_the_violation_nor_its_history(pytester, break_step, step):
+    break_step(step)
+    pytester.makepyfile(SUITE.format(broken="body", subtests=()).replace("-1", "'set-up'"))
+    done = pytester.runpytest_inprocess("-p", "no:cacheprovider")
+    assert done.ret == 1
+    done.stdout.fnmatch_lines(["*not linearizable*"])
+    assert "this is a bug in gong" in done.stdout.str() + done.stderr.str()
+    assert len([*pytester.path.glob("gong-failures/*/history.jsonl")]) == 1
+
+
 OUTLIVING = """
 @pytest.fixture
 def at_the_end():

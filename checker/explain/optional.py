@@ -1,0 +1,20 @@
+"""Enclose a step of a check without which its verdict still stands."""
+
+from contextlib import AbstractContextManager
+
+from gong.bugs import surviving
+from gong.checker.errors import ModelError
+from gong.checker.limits import LimitReached
+lazy from gong.checker.support.user_code import place_in_user_code
+
+
+def optional(step: str, refusal: type[Exception] = ModelError) -> AbstractContextManager[None]:
+    """Survive a bug of gong in the block.
+
+    The caller still gets a `refusal`, a limit that was reached, and an exception in the user's code.
+    """
+
+    def is_for_caller(error: Exception) -> bool:
+        return isinstance(error, (refusal, LimitReached)) or place_in_user_code(error) is not None
+
+    return surviving(step, unless=is_for_caller)

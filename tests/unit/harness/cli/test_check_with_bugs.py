@@ -1,0 +1,82 @@
+"""A bug in a step after the verdict of a check loses no violation, and causes no pass."""
+
+import json
+from itertools import count
+
+import pytest
+
+import gong
+from gong.history import Recorder
+from tests.support.command_line import caller
+
+pytestmark = pytest.mark.medium
+
+OF_CHECK = [
+    "gong.checker.stages.explanation._with_smaller_core",
+    "gong.checker.stages.explanation._with_origin",
+    "gong.checker.stages.doubts.of_class",
+    "gong.checker.stages.doubts.of_ignored_fields",
+    "gong.checker.stages.doubts.of_recording",
+    "gong.checker.formal._readings",
+    "gong.checker.known.conclusion.doubts_in",
+]
+OF_KNOWN_FAILURES = [
+    "gong.checker.known.violations.with_damage",
+    "gong.checker.known.rest_of_history.misses_writes",
+]
+OF_COMMAND = [
+    "gong.harness.cli.review.review",
+    "gong.checker.follow_up.other_keys.with_violated_keys",
+    "gong.harness.timeline.fault_context.with_damage",
+    "gong.harness.timeline.fault_context.faults_in_words",
+    "gong.harness.cli.file_check.caveats_of",
+    "gong.harness.cli.file_check.remarks_on",
+    "gong.harness.cli.file_check.in_words",
+    "gong.harness.cli.outputs._write_html",
+]
+
+
+def record(path, second_read):
+    with Recorder(path, count(0, 10**6).__next__, header={"model": "kv"}) as recorder:
+        for f, value in ("put", 1), ("put", 2), ("get", second_read), ("get", 2):
+            recorder.ok(recorder.invoke(0, f, value if f == "put" else None, key="x"), value)
+    return str(path)
+
+
+@pytest.fixture
+def stale(tmp_path):
+    return record(tmp_path / "stale.jsonl", 1)
+
+
+@pytest.mark.parametrize("step", OF_CHECK)
+def test_the_function_returns_the_violation(stale, step, break_step, capsys):
+    break_step(step)
+    assert gong.check(gong.load(stale), "kv").outcome == "failed"
+    assert "this is a bug in gong" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("step", OF_CHECK + OF_COMMAND)
+def test_the_command_prints_the_violation_and_keeps_its_status(stale, step, break_step, capsys):
+    break_step(step)
+    done = caller(capsys)("check", stale, "--html", f"{stale}.html")
+    assert (done.code, done.out.startswith("NOT linearizable")) == (1, True)
+    assert done.err.count("Traceback") == done.err.count("this is a bug in gong") > 0
+    found = json.loads(caller(capsys)("check", stale, "--json").out)["counterexample"]
+    assert found["operation"] == 2
+
+
+@pytest.mark.parametrize("step", OF_CHECK + OF_KNOWN_FAILURES)
+def test_no_declaration_accepts_a_violation_after_a_bug(stale, step, break_step, capsys):
+    history = gong.load(stale)
+    assert gong.check(history, "kv", known_failure="violation")
+    break_step(step)
+    assert not gong.check(history, "kv", known_failure="violation")
+    assert caller(capsys)("check", stale, "--known-failure", "violation").code == 1
+
+
+@pytest.mark.parametrize("step", OF_CHECK[-4:])
+def test_a_history_does_not_pass_without_its_doubts(tmp_path, step, break_step, capsys):
+    path = record(tmp_path / "valid.jsonl", 2)
+    assert caller(capsys)("check", path).code == 0
+    break_step(step)
+    assert caller(capsys)("check", path).code == 255
