@@ -11,6 +11,7 @@ import threading
 from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from contextvars import Context, copy_context
 from types import TracebackType
 from typing import Any
 
@@ -18,6 +19,16 @@ import outcome
 import trio
 
 from gong.node.bridge.callers import BlockingSignal, Caller, Signal
+
+_opener = trio.lowlevel.RunVar[Context]("opener")
+
+
+def opener_context() -> Context:
+    """Return the `contextvars` of the code that has started this thread, or else the current ones."""
+    try:
+        return _opener.get()
+    except LookupError:
+        return copy_context()
 
 
 class Job:
@@ -85,6 +96,7 @@ class TrioThread:
         self._closed = closed
         self._cut_short = cut_short
         self._process = os.getpid()
+        self._opener = copy_context()
         self._thread: threading.Thread | None = None
         self._token: trio.lowlevel.TrioToken | None = None
         self._nursery: trio.Nursery | None = None
@@ -189,6 +201,7 @@ class TrioThread:
 
     async def _main(self, first: Job) -> None:
         self._token = trio.lowlevel.current_trio_token()
+        _opener.set(self._opener)
         async with trio.open_nursery() as nursery:
             self._nursery = nursery
             await first.run()

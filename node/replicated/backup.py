@@ -22,6 +22,7 @@ from gong.node.backup_file import Writer
 from gong.node.errors import ClassMismatch, ConfigError, NodeError, StorageError
 from gong.node.object_backup import ObjectBackup, read_object, snapshot_of, write_object
 from gong.node.replicated.calls import Calls
+from gong.node.replicated.context import MethodContext
 from gong.node.replicated.host import Host
 from gong.node.replicated.machine import ObjectMachine
 from gong.node.replicated.state import ObjectState
@@ -58,6 +59,7 @@ def prepare_founding(
     *,
     release: int = 0,
     caches: Iterable[str] = (),
+    context: MethodContext | None = None,
 ) -> str:
     """Prepare a directory whose journal has no records, and return a name for its initial state.
 
@@ -71,7 +73,7 @@ def prepare_founding(
     except InputError as error:
         raise ConfigError(f"restore: {error}") from None
     try:
-        state = ObjectState(calls, release, declared_caches=caches)
+        state = ObjectState(calls, release, declared_caches=caches, context=context)
         snapshot = _initial_snapshot(state, initial, contents)
     except NodeError as error:
         raise ConfigError(

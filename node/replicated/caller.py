@@ -297,6 +297,8 @@ class Caller:
         if (body := self._missing()) is not None:
             self._send(Call(body, is_read=False, on_done=lambda: None))
         else:
+            if not self._set_up_obstacle and self._state.offers.awaits_context():
+                self._set_up_obstacle = "it is waiting for the other members to start"
             self.is_set_up = not self._set_up_obstacle
             self.announce()
 

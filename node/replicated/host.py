@@ -14,6 +14,7 @@ from gong.node.errors import Diverged, NotEncodable, StorageError
 from gong.node.outcomes import Rejected
 from gong.node.replicated.caller import Call, Caller
 from gong.node.replicated.calls import Calls
+from gong.node.replicated.context import MethodContext
 from gong.node.replicated.core import Busy, MemberCore, Serving
 from gong.node.replicated.forwarding import Forwarder
 from gong.node.replicated.machine import CHECKPOINT, ObjectMachine
@@ -64,6 +65,7 @@ class Host:
         timeout_s: float,
         release: int,
         caches: Sequence[str],
+        context: MethodContext,
     ) -> None:
         self.calls: Final = calls
         self.initial: Final = initial
@@ -74,7 +76,7 @@ class Host:
         self._election_s = timing.election_timeout_ticks * timing.tick_ms / 1000
         self.files: Final = ReplayFiles(OsDisk(), config.journal_path(me).parent)
         self.membership: Final = Membership(self, config, me, timeout_s)
-        self.state: Final = self._make_state(me, release, caches)
+        self.state: Final = self._make_state(me, release, caches, context)
         self._caller = Caller(
             self.state,
             initial,
@@ -118,11 +120,14 @@ class Host:
         self.executions: Final = trio.lowlevel.ParkingLot()
         self.elections: Final = trio.lowlevel.ParkingLot()
 
-    def _make_state(self, me: ReplicaId, release: int, caches: Sequence[str]) -> ObjectState:
+    def _make_state(
+        self, me: ReplicaId, release: int, caches: Sequence[str], context: MethodContext
+    ) -> ObjectState:
         return ObjectState(
             self.calls,
             release,
             declared_caches=caches,
+            context=context,
             roster=Roster(me, self._members, self._removed),
             before_encoding=self._announce_pause,
             on_pause=self._on_pause,

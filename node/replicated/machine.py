@@ -259,7 +259,11 @@ class ObjectMachine(SessionedStateMachine):
                 self._replay_s = math.inf
             return
         if not body.startswith(POLL):
-            self._state.offers.take(body)
+            offers = self._state.offers
+            was_in_context = offers.is_in_context
+            offers.take(body)
+            if offers.is_in_context and not was_in_context and self._state.version:
+                self._replay_s = math.inf  # the earlier calls may depend on the event loop
             return
         is_confirmed = self._state.shortage.take(slot, body, self._state.point)
         if is_confirmed:

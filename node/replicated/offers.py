@@ -11,8 +11,12 @@ so the offer of one that gives up counts only for a while.
 An object of gong 0.7.0 has no offers, and is encoded in `Style.OLD`. The first announcement of a member
 changes the style. A new cluster begins with one, so that its log has nothing in the old style.
 
-Invariant: all members change the style at the same slot. The offers themselves may differ for a moment,
-because a snapshot of 0.7.0 has none. So they decide what is proposed, and never what a call does.
+The methods run in their `MethodContext` from an announcement that `begins_context`, which a member makes
+once all have offered that. gong 0.11.0 ignores the field. An announcement of that version ends the rule,
+so a member that is rolled back, or that joins with it, still agrees with the others.
+
+Invariant: all members change the style and the context at the same slot. The offers themselves may differ
+for a moment, because a snapshot of 0.7.0 has none. So they decide what is proposed, and never what a call does.
 """
 
 import inspect
@@ -38,6 +42,12 @@ JOINING_TIMEOUTS: Final = 3.0
 _EXCUSING: Final = "#excusing"
 """A key of `Offer.required` that names no class. gong 0.10.0 excuses absent members only if all have it."""
 
+_CONTEXT: Final = "#context"
+"""Another such key. It says that the member can run the methods in their `MethodContext`."""
+
+FIRST_OFFER_TIMEOUTS: Final = 3.0
+"""For how many election timeouts the first calls wait for a member that has never made an offer."""
+
 _Parameter = tuple[str, int, bool]
 """A name, a kind, and whether there is a default."""
 
@@ -57,15 +67,17 @@ class Offer(msgspec.Struct, frozen=True):
     """The member's release, or 0. The offers that gong 0.8.0 has stored have none."""
 
 
-class _Announcement(msgspec.Struct, frozen=True):
+class _Announcement(msgspec.Struct, frozen=True, omit_defaults=True):
     member: int
     stage: int
     offer: Offer
+    begins_context: bool = False
 
 
-class _Saved(msgspec.Struct, frozen=True):
+class _Saved(msgspec.Struct, frozen=True, omit_defaults=True):
     is_switched: bool
     announcements: list[_Announcement]
+    is_in_context: bool = False
 
 
 class Roster(NamedTuple):
@@ -89,6 +101,10 @@ class Offers:
         self._removed = roster.removed
         self.is_switched = False
         """Whether all members have left `Style.OLD`."""
+        self.is_in_context = False
+        """Whether all members run the methods in their `MethodContext`."""
+        self._patience: float | None = None
+        """The election timeouts for which calls still wait for a first offer, once they have begun to."""
         self._announced: dict[int, _Announcement] = {}
         self._differing: dict[int, Offer] = {}
         """The offers that are not equal to this member's. Outside a deployment, there are none."""
@@ -115,7 +131,9 @@ class Offers:
         return newcomer in self._joining and known is not None and known.stage == READY
 
     def pass_time(self, timeouts: float) -> None:
-        """Stop waiting for the processes that have given up joining."""
+        """Stop waiting for the processes that have given up joining, or that make no offer."""
+        if self._patience is not None:
+            self._patience -= timeouts
         self._joining = {
             it: left - timeouts for it, left in self._joining.items() if left > timeouts
         }
@@ -134,16 +152,38 @@ class Offers:
         is_known = self.me in self._announced and self.me not in self._differing
         if self.is_joining:
             stage = READY if is_known else STARTED
-        elif is_known and self.is_switched:
+        elif is_known and self.is_switched and not self._can_begin_context():
             return None
         else:
             stage = SWITCHED
-        return msgspec.json.encode(_Announcement(self.me, stage, self._own))
+        announcement = _Announcement(self.me, stage, self._own, self._can_begin_context())
+        return msgspec.json.encode(announcement)
+
+    def awaits_context(self) -> bool:
+        """Whether calls should wait, because the context is about to begin, as in a new cluster."""
+        if self._patience is None:
+            self._patience = FIRST_OFFER_TIMEOUTS
+        return self._lacks_context()
+
+    def _lacks_context(self) -> bool:
+        """Whether the context has not begun, although no member is known to prevent that."""
+        if self.is_in_context or self.is_joining:
+            return False
+        known = filter(None, map(self._announced.get, self._concerned()))
+        return all(_CONTEXT in announcement.offer.required for announcement in known)
+
+    def _can_begin_context(self) -> bool:
+        # A founder that fails before its first offer has most likely the same version of gong.
+        has_waited = self._patience is not None and self._patience <= 0
+        have_all_offered = self._announced.keys() >= set(self._concerned())
+        return self._lacks_context() and (have_all_offered or has_waited)
 
     def take(self, body: bytes) -> None:
         """Execute an announcement."""
         announcement = msgspec.json.decode(body, type=_Announcement)
         self.is_switched |= announcement.stage == SWITCHED
+        if announcement.begins_context or _CONTEXT not in announcement.offer.required:
+            self.is_in_context = announcement.begins_context
         self._keep(announcement)
         if self.members() and announcement.member not in self.members():
             self._joining[announcement.member] = JOINING_TIMEOUTS
@@ -163,13 +203,15 @@ class Offers:
         """Return what a snapshot must keep, which may be nothing."""
         if not (self.is_switched or self._announced):
             return b""
-        return msgspec.json.encode(_Saved(self.is_switched, list(self._announced.values())))
+        announcements = list(self._announced.values())
+        return msgspec.json.encode(_Saved(self.is_switched, announcements, self.is_in_context))
 
     def restore(self, data: bytes) -> None:
         """Replace everything with what `save` has returned."""
         saved = msgspec.json.decode(data, type=_Saved) if data else _Saved(False, [])
         self.forget()
         self.is_switched = saved.is_switched
+        self.is_in_context = saved.is_in_context
         for announcement in saved.announcements:
             self._keep(announcement)
 
@@ -236,10 +278,15 @@ class Offers:
         return [text] if text in self._own.parts else generics.class_names(text)
 
 
+def was_in_context(data: bytes) -> bool:
+    """Return `Offers.is_in_context` as it was when `save` returned `data`."""
+    return bool(data) and msgspec.json.decode(data, type=_Saved).is_in_context
+
+
 def _offer_of(calls: Calls, release: int) -> Offer:
     methods = {name: _parameters(calls.signature(name)) for name in calls.methods}
     parts = {}
-    required: dict[str, tuple[str, ...]] = {_EXCUSING: ()}
+    required: dict[str, tuple[str, ...]] = {_EXCUSING: (), _CONTEXT: ()}
     for name, kind in calls.classes.items():
         parts[name], needed = _parts_of(kind, is_root=name == ROOT)
         if kind is SentinelName:

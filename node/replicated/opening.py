@@ -13,6 +13,7 @@ import msgspec
 import trio
 
 from gong.methods import signature_of
+from gong.node.bridge.thread import opener_context
 from gong.node.config import ClusterConfig, ReplicaConfig, timing_problem
 from gong.node.embedded.arguments import check_name, check_timeout, check_trust, member_addresses
 from gong.node.errors import ClassMismatch, ConfigError, Diverged, NodeError, NotEncodable, Removed
@@ -21,6 +22,7 @@ from gong.node.protocols.registry import OBJECT_PROTOCOL
 from gong.node.replicated.backup import prepare_founding, set_initial_snapshot
 from gong.node.replicated.bridged import bridged_member
 from gong.node.replicated.calls import CREATE, Calls
+from gong.node.replicated.context import MethodContext
 from gong.node.replicated.host import NOT_DETERMINISTIC, Host
 from gong.node.replicated.member import Member
 from gong.node.replicated.outside import screen
@@ -149,9 +151,10 @@ class _Running:
     ) -> None:
         self._caches = _names(caches)
         self._random = Random()  # system-seeded, so that incarnations differ
+        self._context = MethodContext(opener_context())
         self.host = Host(
             calls,
-            _initial(calls),
+            _initial(calls, self._context),
             self._random,
             config,
             me=me,
@@ -159,6 +162,7 @@ class _Running:
             timeout_s=timeout_s,
             release=release or 0,
             caches=self._caches,
+            context=self._context,
         )
         self._config = config
         self._me = me
@@ -308,7 +312,9 @@ class _Running:
             is_new = not is_member
         calls, initial = self.host.calls, self.host.initial
         release = self.host.state.releases.own
-        prepare = partial(prepare_founding, release=release, caches=self._caches)
+        prepare = partial(
+            prepare_founding, release=release, caches=self._caches, context=self._context
+        )
         initial_state = await trio.to_thread.run_sync(
             prepare, disk, journal, calls, initial, start.backup
         )
@@ -324,14 +330,14 @@ class _Running:
         return config, identity
 
 
-def _initial(calls: Calls) -> object:
+def _initial(calls: Calls, context: MethodContext) -> object:
     """Create the initial object, and check that it can go through the log."""
     try:
         signature_of(calls.kind.__init__).bind(None)  # type: ignore[misc]
     except TypeError as error:
         advice = "give each parameter a default, or pass the arguments in a subclass's __init__"
         raise ConfigError(f"{calls.name}(): {error}; {advice}") from None
-    initial = calls.kind()
+    initial = context.construct(calls.kind)
     try:
         encode(calls.classes, [initial], ("self",))
         calls.encode(CREATE, (initial,), {})

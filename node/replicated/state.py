@@ -28,15 +28,16 @@ from gong.node.replicated.calls import (
     Calls,
     Invocation,
 )
-from gong.node.replicated.offers import Offers, Roster
+from gong.node.replicated.context import MethodContext
+from gong.node.replicated.offers import Offers, Roster, was_in_context
 from gong.node.replicated.old_style import first_attributes
-from gong.node.replicated.reach import Reach
 from gong.node.replicated.reading import Use, comparable, notes_of, with_notes
 from gong.node.replicated.releases import Releases
 from gong.node.replicated.replay import ReplayMismatch
 from gong.node.replicated.shortage import Point, Shortage
 from gong.node.replicated.values import Encoder, decode, mutable_parts
 from gong.node.replicated.variables import Variables
+from gong.node.replicated.watch.reach import Reach
 from gong.node.state_machine.digest import DIGESTS, hashed
 from gong.node.state_machine.snapshot import PIECE_BYTES
 from gong.outside_state import OutsideState
@@ -76,17 +77,20 @@ class ObjectState:
         release: int = 0,
         *,
         declared_caches: Iterable[str] = (),
+        context: MethodContext | None = None,
         roster: Roster = Roster(),  # noqa: B008 - it is immutable
         before_encoding: Callable[[], None] = lambda: None,
         on_pause: Callable[[str, float], None] = lambda _what, _seconds: None,
     ) -> None:
         self._calls = calls
+        self._context = context or MethodContext()
         outside = _outside_state_of(calls.kind)
         caches.watch(kind for _, kind in calls.classes.items())
         for kind in outside.classes:
             calls.classes.note_caches(kind)
         self._encoder = Encoder(calls.classes, outside.objects)
-        self.variables: Final = Variables(_reach_of(calls.kind), declared_caches, self._encoder)
+        reach = _reach_of(calls.kind)
+        self.variables: Final = Variables(reach, declared_caches, self._encoder, self._context)
         self.offers: Final = Offers(calls, release, roster)
         self.shortage: Final = Shortage(self.offers)
         self.releases: Final = Releases(release, self.shortage.is_absent_since_before)
@@ -245,6 +249,11 @@ class ObjectState:
 
     def execute(self, body: bytes) -> bytes:
         """Perform an update. Raises ClassMismatch, because skipping it would corrupt the object."""
+        if self.offers.is_in_context:
+            return self._context.run(self._execute, body)
+        return self._execute(body)
+
+    def _execute(self, body: bytes) -> bytes:
         call = self._calls.decode(body)
         self._size += len(body)
         self.variables.watch(self._calls.classes.decoded)
@@ -305,6 +314,11 @@ class ObjectState:
 
     def query(self, body: bytes) -> bytes:
         """Perform a read. If a check finds that it has changed the object, the change is undone."""
+        if self.offers.is_in_context:
+            return self._context.run(self._query, body)
+        return self._query(body)
+
+    def _query(self, body: bytes) -> bytes:
         call = self._calls.decode(body)
         is_audited = self._audit_bytes >= self._size or call.method in self._suspects
         if self.alarm or not is_audited:
@@ -387,7 +401,7 @@ class ObjectState:
 
     def _digest(self) -> int:
         if self.offers.is_switched:
-            value, self._size = self._encoder.digest(self._values(), ("self",))
+            value, self._size = self._aside(self._encoder.digest, self._values(), ("self",))
         else:
             data = comparable(self._encoded())
             value, self._size = hashed(data), len(data)
@@ -434,13 +448,19 @@ class ObjectState:
             self.alarm_version = self.version
             raise NotEncodable(self.alarm) from None
 
+    def _aside[T](self, work: Callable[..., T], *arguments: object) -> T:
+        """`__getstate__` and the text of a `Decimal` depend on the context too."""
+        if self.offers.is_in_context:
+            return self._context.run_aside(work, *arguments)
+        return work(*arguments)
+
     def _values(self) -> list[Any]:
         return [self.version, self.outcomes, *self._initialized, self._object]
 
     def _encoded(self) -> bytes:
         values = self._values()
         old = None if self.offers.is_switched else self._encoder.old(values, ("self",))
-        data = old or self._encoder.encode(values, ("self",))
+        data = old or self._aside(self._encoder.encode, values, ("self",))
         self._size = len(data)
         return data
 
@@ -463,7 +483,9 @@ class ObjectState:
             yield None, notes  # this class may lack what the object holds, and will not use it
             return
         began = time.thread_time()
-        part = decode(self._calls.classes, data)
+        load = partial(decode, self._calls.classes, data)
+        offers = notes.get(_OFFERS, b"")
+        part = self._context.run_aside(load) if was_in_context(offers) else load()
         self.encoding_s = time.thread_time() - began
         yield part, notes
 

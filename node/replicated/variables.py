@@ -13,26 +13,76 @@ import json
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from itertools import filterfalse
+from functools import partial
+from operator import call
 from typing import Final
 
 from gong.node.errors import NotEncodable
 from gong.node.replicated.allowance import Allowance
-from gong.node.replicated.reach import Reach
+from gong.node.replicated.context import MethodContext
 from gong.node.replicated.values import Encoder
+from gong.node.replicated.watch.contents import Shortcut, are_identical
+from gong.node.replicated.watch.reach import Reach, Variable, names_for
 from gong.node.state_machine.digest import digest_of, hashed
 
 _DECLARATIONS: Final = 1 << 16
 """A record is a digest of the data, and one of `caches` in the low bits."""
 
+_EDITION: Final = 1
+"""Is added to the digest of `caches`. gong 0.11.0 watched other variables, so its records do not count."""
+
+_SMALL: Final = 1000
+"""The variables with at most this many references are compared together, which is faster."""
+
+
+class _Selection:
+    """The variables that are not declared as caches."""
+
+    def __init__(self, variables: list[Variable], has_changed: Callable[[Variable], bool]) -> None:
+        self.variables: Final = variables
+        self._has_changed = has_changed
+        self._combine()
+
+    def _combine(self) -> None:
+        self._shortcut = Shortcut([], [], [])
+        self._reads: list[Callable[[], object]] = []
+        self._values: list[object] = []
+        self._others: list[Variable] = []
+        for variable in self.variables:
+            first = variable.first
+            if first.shortcut is None or first.caches or first.shortcut.size > _SMALL:
+                self._others.append(variable)
+            else:
+                self._shortcut.extend(first.shortcut)
+                self._reads.append(variable.read)
+                self._values.append(first.value)
+
+    def changed(self) -> list[Variable]:
+        """Return those that differ from what they were at first."""
+        if are_identical(list(map(call, self._reads)), self._values) and self._shortcut.holds():
+            return list(filter(self._has_changed, self._others))
+        if not (changed := list(filter(self._has_changed, self.variables))):
+            self._combine()  # something was replaced by an equal value
+        return changed
+
 
 class Variables:
     """The state outside one member's object, apart from the declared caches."""
 
-    def __init__(self, outside: Reach, caches: Iterable[str], encoder: Encoder) -> None:
+    def __init__(
+        self, outside: Reach, caches: Iterable[str], encoder: Encoder, context: MethodContext
+    ) -> None:
         self._outside = outside
+        self._context = context
+        self._in_context = [
+            outside.variable("the decimal context", "decimal", context.decimal_settings)
+        ]
+        """The decimal settings, and the values of the context variables that the methods can reach."""
+        self._watch_context()
         self._caches = sorted(set(caches))
-        self._declaration = digest_of(self._caches) % _DECLARATIONS
+        self._declaration = (digest_of(self._caches) + _EDITION) % _DECLARATIONS
+        self._all: list[Variable] = []
+        self._selection = _Selection([], outside.has_changed)
         self._encoder = encoder
         self._allowance = Allowance()
         self._cost_s = 0.0
@@ -49,42 +99,59 @@ class Variables:
             kinds = classes.copy()  # another thread may be decoding a result
             self._classes_watched = len(kinds)
             self._outside.include(kinds)
+            self._watch_context()
 
-    def unsaved(self) -> list[str]:
-        """Describe each variable that may hold data, and is not declared as a cache."""
-        closed = filterfalse(self._is_declared, self._outside.closed())
+    def _watch_context(self) -> None:
+        for each in self._outside.context_variables[len(self._in_context) - 1 :]:
+            words, read = f"the context variable {each.name}", partial(self._context.value_of, each)
+            self._in_context.append(self._outside.variable(words, each.name, read))
+
+    def unsaved(self) -> list[Variable]:
+        """Return each variable that may hold data, and is not declared as a cache."""
+        closed = [variable for variable in self._undeclared().variables if variable.closed]
         return list(dict.fromkeys([*self._changed(), *closed]))
 
-    def _changed(self) -> list[str]:
-        return self._outside.changes(is_ignored=self._is_declared)
+    def _changed(self) -> list[Variable]:
+        return self._undeclared().changed()
 
-    def _is_declared(self, variable: str) -> bool:
-        return self._outside.is_named(variable, self._caches)
+    def _undeclared(self) -> _Selection:
+        self._watch_context()
+        if self._outside.count() + len(self._in_context) != len(self._all):
+            self._all = self._outside.variables() + self._in_context
+            variables = [variable for variable in self._all if not self._is_declared(variable)]
+            self._selection = _Selection(variables, self._outside.has_changed)
+        return self._selection
+
+    def _is_declared(self, variable: Variable) -> bool:
+        if variable.found_through is not None and self._is_declared(variable.found_through):
+            return True
+        possible = variable.words, variable.short_name, variable.qualified_name
+        if all(name not in self._caches for name in possible):
+            return False  # `names_for` looks at all other variables
+        return any(name in self._caches for name in names_for(variable, self._all))
 
     def problem(self) -> str:
         """Return why a snapshot would lose data, or an empty string."""
         if not (unsaved := self.unsaved()):
             return ""
-        closed = self._outside.closed()
-        changed = [variable for variable in unsaved if variable not in closed]
         seen = [
-            f"{words} holds a {kind.__module__}.{kind.__name__}, whose changes gong cannot see"
-            for words, kind in closed.items()
-            if words in unsaved
+            f"{it.words} holds a {kind.__module__}.{kind.__name__}, whose changes gong cannot see"
+            for it in unsaved
+            if (kind := it.closed)
         ]
-        if changed:
-            seen.insert(
-                0, f"{' and '.join(changed)} {'has' if len(changed) == 1 else 'have'} changed"
-            )
+        if changed := _words_for(it for it in unsaved if not it.closed):
+            verb = "has" if len(changed) == 1 else "have"
+            seen.insert(0, f"{' and '.join(changed)} {verb} changed")
         return (
             f"{', and '.join(seen)}, but a snapshot has only the instance. Move data into the"
             f' instance, as "The alarm" in the manual shows. {self.how_to_declare(unsaved)}'
         )
 
-    def how_to_declare(self, variables: list[str]) -> str:
+    def how_to_declare(self, variables: list[Variable]) -> str:
         """Return the advice for variables that may be harmless."""
-        names = self._caches + [self._outside.names_of(variable)[0] for variable in variables]
-        declaration = json.dumps(names, ensure_ascii=False)
+        distinct = {variable.words: variable for variable in variables}.values()
+        names = self._caches + [names_for(variable, self._all)[0] for variable in distinct]
+        declaration = json.dumps(list(dict.fromkeys(names)), ensure_ascii=False)
         return f"For a cache or a counter on which no result depends, pass caches={declaration}"
 
     # ── Checking a replay ────────────────────────────────────────────────────────────────────
@@ -110,7 +177,9 @@ class Variables:
         digest = self._digest_of_log = self._digest()
         record = digest * _DECLARATIONS + self._declaration
         if slot == recorded_in and record != expected:
-            place = " and ".join(self._changed()) or "the variables outside the instance"
+            place = (
+                " and ".join(_words_for(self._changed())) or "the variables outside the instance"
+            )
             return f"leave other data in {place} than before the restart"
         if digest and is_trusted:
             self.on_record(slot, record)
@@ -121,9 +190,12 @@ class Variables:
         began = time.thread_time()
         digests = set()
         for variable in self._changed():
-            value = self._outside.value_of(variable)
             # Such a value goes unchecked. Another thread may also change it during the encoding.
             with suppress(NotEncodable, MemoryError, RuntimeError):
-                digests.add(hashed(self._encoder.compared([value], (variable,))))
+                digests.add(hashed(self._encoder.compared([variable.read()], (variable.words,))))
         self._cost_s = time.thread_time() - began
         return sum(digests) % (1 << 47)
+
+
+def _words_for(variables: Iterable[Variable]) -> list[str]:
+    return list(dict.fromkeys(variable.words for variable in variables))

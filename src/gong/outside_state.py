@@ -1,8 +1,11 @@
 """Notice when the methods of a class change state that lies outside its instances.
 
-The checker copies an object, and a replica restores one from a snapshot. Neither covers a class
-attribute, a variable of a module or of a closure, or a mutable default argument. `OutsideState` finds
-those that the methods can reach by name, and compares their contents with what they were at first.
+The checker copies an object, which does not cover a class attribute, a variable of a module or of a
+closure, or a mutable default argument. `OutsideState` finds those that the methods can reach by name,
+and compares their contents with what they were at first.
+
+A change that the checker overlooks shows in a wrong result. A replica would lose data instead, so it
+has a more thorough watch of its own, and takes only its `objects` and `classes` from here.
 
 Only the user's own code is searched, so a logger, a metric or a library's cache may change. Files,
 clocks and names that are computed at run time are not observed.
@@ -40,8 +43,8 @@ _ABSENT: Final = object()
 
 _Undo = Callable[[], object]
 
-Variable = tuple[str, tuple[str, str], Callable[[], object], _Undo]
-"""The words for a variable, its two names, and the functions that read it and that reset it."""
+_Variable = tuple[str, Callable[[], object], _Undo]
+"""The words for a variable, and the functions that read it and that reset it."""
 
 
 class OutsideState:
@@ -55,10 +58,6 @@ class OutsideState:
         self._classes: list[type] = []
         self._variables: dict[str, Callable[[], object]] = {}
         """A function that reads each variable, by the words for it."""
-        self._attributes: dict[str, tuple[type, str]] = {}
-        """The class and the name of each class attribute, by the words for it."""
-        self._names: dict[str, tuple[str, str]] = {}
-        """The short and the qualified name of each variable and class attribute."""
         self._undo: dict[str, list[_Undo]] = {}
         """What gives each variable and class attribute its first value and contents again."""
         self._searched: dict[int, object] = {}
@@ -80,31 +79,15 @@ class OutsideState:
         """The user's classes that the methods can reach."""
         return self._classes
 
-    def value_of(self, words: str) -> object:
-        """Return the present value of one of the `changes`."""
-        if words in self._variables:
-            return self._variables[words]()
-        kind, name = self._attributes[words]
-        return vars(kind).get(name)
-
-    def names_of(self, words: str) -> list[str]:
-        """Return the names of one of the `changes` that no other value has, the shortest first."""
-        short, qualified = self._names[words]
-        namesakes = (self.value_of(other) for other, it in self._names.items() if it[0] == short)
-        value = self.value_of(words)
-        is_ambiguous = any(other is not None and other is not value for other in namesakes)
-        return [qualified, words] if is_ambiguous else [short, qualified, words]
-
     def changed(self) -> str | None:
         """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
         return next(iter(self.changes()), None)
 
-    def changes(self, *, is_ignored: Callable[[str], bool] = lambda _words: False) -> list[str]:
-        """Return everything that has changed. What `is_ignored` is not looked at."""
+    def changes(self) -> list[str]:
+        """Return everything that has changed."""
         self._calls_since_comparison = 0
-        now = self._contents([], is_ignored=is_ignored)
-        names = (name for name in self._first | now if self._first.get(name) != now.get(name))
-        return [name for name in names if not is_ignored(name)]
+        now = self._contents([])
+        return [name for name in self._first | now if self._first.get(name) != now.get(name)]
 
     def restore(self, names: Iterable[str]) -> None:
         """Undo the changes of these things, in place. An `itertools.count` cannot go back."""
@@ -138,7 +121,10 @@ class OutsideState:
             value = left.pop()
             if id(value) not in self._searched:
                 self._searched[id(value)] = value
-                left += self._reached_from(value)
+                with suppress(
+                    Exception
+                ):  # `isinstance` makes a proxy load its target, which may fail
+                    left += self._reached_from(value)
 
     def _reached_from(self, value: object) -> Iterator[object]:
         if isinstance(value, type):
@@ -154,37 +140,30 @@ class OutsideState:
             yield getattr(value, "__wrapped__", None)
             module = value.__globals__.get("__name__")  # generated code may have none
             if module is not None and self._is_own(module):
-                for words, names, read, undo in self._variables_of(value):
+                for words, read, undo in self._variables_of(value):
                     self._variables[words] = read
-                    self._names[words] = names
                     self._undo[words] = [undo]
                     yield read()
         elif self._is_own(type(value).__module__):
             yield type(value)
 
-    def _variables_of(self, function: FunctionType) -> Iterator[Variable]:
+    def _variables_of(self, function: FunctionType) -> Iterator[_Variable]:
         code, namespace, owner = function.__code__, function.__globals__, function.__qualname__
-        variables, attributes = names_in(code)
+        variables, attributes = _names_in(code)
         for name in variables:
-            yield variable_in(namespace, name)
+            yield _variable_in(namespace, name)
             module = namespace.get(name)
             if isinstance(module, ModuleType) and self._is_own(module.__name__):
-                yield from (variable_in(vars(module), attribute) for attribute in attributes)
+                yield from (_variable_in(vars(module), attribute) for attribute in attributes)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             undo = partial(_fill, cell, get_referents(cell))
             words = f"the variable {name} that {owner} captures"
-            yield words, (name, f"{owner}.{name}"), partial(_content_of, cell), undo
+            yield words, partial(_content_of, cell), undo
         if function.__defaults__ or function.__kwdefaults__:
             defaults = function.__defaults__, function.__kwdefaults__
-            yield f"a default argument of {owner}", (owner, owner), lambda: defaults, lambda: None
+            yield f"a default argument of {owner}", lambda: defaults, lambda: None
 
-    def _contents(
-        self,
-        alive: list[object],
-        *,
-        is_first: bool = False,
-        is_ignored: Callable[[str], bool] = lambda _words: False,
-    ) -> dict[str, list[object]]:
+    def _contents(self, alive: list[object], *, is_first: bool = False) -> dict[str, list[object]]:
         attributes = {
             f"the class attribute {kind.__qualname__}.{name}": (kind, name, value)
             for kind in self._classes
@@ -195,15 +174,12 @@ class OutsideState:
         for words, (kind, name, value) in attributes.items():
             undo = partial(_assign, kind, name, value if is_first else _ABSENT)
             self._undo.setdefault(words, [undo])
-            self._attributes[words] = kind, name
-            self._names[words] = name, f"{kind.__qualname__}.{name}"
         values = {words: value for words, (_, _, value) in attributes.items()}
         values |= {name: read() for name, read in self._variables.items()}
         keeps_copies = is_first and self._is_restorable
         return {
             name: self._flattened(value, alive, self._undo[name] if keeps_copies else None)
             for name, value in values.items()
-            if not is_ignored(name)
         }
 
     def _flattened(
@@ -239,7 +215,7 @@ class OutsideState:
             base: Any = dict if issubclass(kind, dict) else frozendict
             return [*base.keys(value), *base.values(value)]
         if issubclass(kind, (list, tuple, set, frozenset, deque, bytearray)):
-            return list(value)
+            return _items_of(value)
         if kind in _PARTS:
             return _PARTS[kind](value)
         if kind.__module__ == "random" and kind.__name__ == "Random":
@@ -262,14 +238,19 @@ def first_seen(kind: type) -> OutsideState:
     return OutsideState(kind)
 
 
-def variable_in(namespace: dict[str, Any], name: str) -> Variable:
+def _variable_in(namespace: dict[str, Any], name: str) -> _Variable:
     """Describe a variable of a module, which need not exist yet. This performs its lazy import."""
     loaded(namespace, name)
     undo: _Undo = partial(namespace.pop, name, None)
     if name in namespace:
         undo = partial(namespace.__setitem__, name, namespace[name])
-    qualified = f"{namespace['__name__']}.{name}"
-    return f"the variable {qualified}", (name, qualified), partial(namespace.get, name), undo
+    return f"the variable {namespace['__name__']}.{name}", partial(namespace.get, name), undo
+
+
+def _items_of(collection: Iterable[object]) -> list[object] | None:
+    with suppress(Exception):  # a subclass may refuse
+        return list(collection)
+    return None
 
 
 def _assign(kind: type, name: str, value: object) -> None:
@@ -318,13 +299,13 @@ def _content_of(cell: object) -> object:
 
 
 @lru_cache(maxsize=1024)
-def names_in(code: CodeType) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _names_in(code: CodeType) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the global variables that some code names, and all of its names."""
     instructions = dis.get_instructions(code)
     variables = [one.argval for one in instructions if one.opname in _GLOBAL_ACCESSES]
     names = list(code.co_names)
     for inner in code.co_consts:
         if isinstance(inner, CodeType):
-            variables += names_in(inner)[0]
-            names += names_in(inner)[1]
+            variables += _names_in(inner)[0]
+            names += _names_in(inner)[1]
     return tuple(dict.fromkeys(variables)), tuple(dict.fromkeys(names))

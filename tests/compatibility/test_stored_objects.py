@@ -1,18 +1,21 @@
 """Today's members read the data of a replicated object, and agree with older members on its digest."""
 
+from contextvars import Context
+from random import Random
 from zlib import crc32
 
 import attrs
 import pydantic
 import pytest
 
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.errors import ClassMismatch
 from gong.node.replicated.calls import Calls
 from gong.node.replicated.reading import comparable
 from gong.node.replicated.shortage import Point
 from gong.node.replicated.state import ObjectState
 from gong.node.replicated.values import Encoder, decode
-from tests.compatibility.project import object_locks, object_members
+from tests.compatibility.project import object_locks, object_members, object_rounding
 from tests.compatibility.project.object_releases import till
 from tests.compatibility.project.replicated_object import Shelf, newer_values, values
 from tests.compatibility.samples import with_samples
@@ -103,6 +106,18 @@ async def test_locks_frozendicts_and_sentinels_are_kept(sample, directory, backu
             found = await group[1].object.get(key)
             assert repr(found) == repr(object_locks.labels())
             assert found["b"][0] is object_locks.MISSING
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("loop", ["trio", "blocking"])
+@with_samples("blocking/*/journal")
+def test_a_log_keeps_its_rounding_and_new_calls_have_the_applications(sample, loop, monkeypatch):
+    monkeypatch.chdir(sample)
+    is_old = b"begins_context" not in (sample / loop / "replica-1/journal").read_bytes()
+    first = "0.12" if is_old and loop == "blocking" else "0.13"
+    [port] = free_ports(1, Random())
+    charges = Context().run(object_rounding.charge, f"127.0.0.1:{port}", loop)
+    assert charges == [(first, "0.333"), ("0.13", "0.333")]
 
 
 def test_attrs_and_pydantic_keep_their_bytes_until_all_members_are_upgraded():

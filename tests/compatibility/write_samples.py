@@ -258,6 +258,12 @@ def object_locks(release):
     release.run("python", str(PROJECT / "object_locks.py"), f"127.0.0.1:{port}")
 
 
+def object_rounding(release):
+    for loop in ("trio", "blocking"):
+        [port] = free_ports(1, Random())
+        release.run("python", str(PROJECT / "object_rounding.py"), f"127.0.0.1:{port}", loop)
+
+
 def remembered_model(release):
     shutil.copy(PROJECT / "own_model.py", release.folder)
     release.variables["XDG_STATE_HOME"] = str(release.folder)
@@ -286,6 +292,7 @@ SAMPLES = {
     "object_releases": object_releases,
     "object_excusing": object_excusing,
     "object_locks": object_locks,
+    "object_rounding": object_rounding,
 }
 
 

@@ -12,7 +12,7 @@ from typing import Any
 
 def loaded(namespace: dict[str, Any], name: str) -> Any:  # noqa: ANN401 - any value
     """Like `namespace.get`, but first perform a lazy import. If that fails, the placeholder stays."""
-    with suppress(Exception):  # the code that uses the name will raise the same
+    with suppress(Exception, SystemExit):  # the code that uses the name will raise the same
         if type(value := namespace.get(name)) is LazyImportType:
             namespace[name] = value.resolve()
         elif name not in namespace and _is_lazy_submodule(namespace, name):

@@ -8,7 +8,9 @@ A module's name may be any object, because a function that `exec` has defined ma
 
 import os
 import sys
-from functools import cache
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import cache, cached_property
 from typing import Any, Final
 
 _STANDARD_FOLDER: Final = os.path.dirname(os.__file__)  # noqa: PTH120 - a prefix
@@ -60,6 +62,55 @@ def is_program(module: str | None) -> bool:
     if module == "__main__" or is_project_module(module):
         return True
     return package_of(module) in _installed_from_directories()
+
+
+class OwnCode:
+    """The project, and the installed distributions that are the user's own.
+
+    These are the distributions of some given modules, and those that did not come from an index.
+    """
+
+    def __init__(self, modules: Iterable[str]) -> None:
+        self._given = set(map(package_of, modules))
+
+    def __contains__(self, module: str) -> bool:
+        """Whether a module, which is not one of the standard library, is the user's own."""
+        if package_of(module) in self._given or not is_installed(_location_of(module)):
+            return True
+        return package_of(module) in self._installed
+
+    @cached_property
+    def _installed(self) -> set[str]:
+        from importlib.metadata import distributions  # noqa: PLC0415 - it would slow every start
+
+        is_any_installed = any(is_installed(_location_of(package)) for package in self._given)
+        found = set[str]()
+        for distribution in distributions():
+            # conda builds its packages from directories.
+            is_direct = bool(distribution.read_text("direct_url.json")) and "conda" not in (
+                distribution.read_text("INSTALLER") or ""
+            )
+            if is_direct or is_any_installed:
+                packages = _packages_in(distribution.read_text("RECORD") or "")
+                if is_direct or not packages.isdisjoint(self._given):
+                    found |= packages
+        return found
+
+
+def _location_of(module: str) -> str:
+    """Return the file of a module, or the folders of a namespace package. This loads nothing."""
+    for name in (module, package_of(module)):
+        with suppress(AttributeError):
+            namespace = object.__getattribute__(sys.modules.get(name), "__dict__")
+            if location := namespace.get("__file__") or list(namespace.get("__path__", ())):
+                return str(location)
+    return ""
+
+
+def _packages_in(record: str) -> set[str]:
+    """Return the top-level names in a distribution's list of files."""
+    paths = (line.partition(",")[0] for line in record.splitlines())
+    return {path.partition("/")[0].removesuffix(".py") for path in paths if path.endswith(".py")}
 
 
 @cache

@@ -4,6 +4,7 @@ import json
 import re
 import sys
 from importlib import import_module
+from importlib.machinery import SourceFileLoader
 from types import ModuleType
 
 import pytest
@@ -55,6 +56,107 @@ PLACES = {
     "frozendict": ("SEEN", "SEEN = frozendict(keys=[])", "SEEN['keys'].append(key)"),
     "computed attribute": ("SEEN", "import helper", "getattr(helper, 'seen'.upper())[key] = 1"),
     "computed variable": ("SEEN", "SEEN = {}", "globals()['seen'.upper()][key] = 1"),
+    "new variable": ("seen_a", "", "globals()['seen_a'] = key"),
+    "new class attribute": ("last", "", "Notes.last = key"),
+    "special class attribute": ("__seen__", "class Box: __seen__ = []", "Box.__seen__.append(key)"),
+    "metaclass": (
+        "made",
+        (
+            "class Meta(type):\n  made = []\n  def __call__(cls): cls.made.append(1)\n"
+            "class One(metaclass=Meta): pass"
+        ),
+        "One()",
+    ),
+    "subclass": (
+        "seen",
+        "class Base: pass\nclass Derived(Base): seen = []",
+        "Base.__subclasses__()[0].seen.append(key)",
+    ),
+    "cached result": (
+        "store",
+        "import functools\nstore = functools.cache(lambda: {})",
+        "store()[key] = 1",
+    ),
+    "bounded cached result": (
+        "ids",
+        "import functools, itertools\nids = functools.lru_cache(lambda _: itertools.count())",
+        "next(ids(key))",
+    ),
+    "cached class": (
+        "store",
+        "import functools\nstore = functools.cache(dict)",
+        "store()[key] = 1",
+    ),
+    "cached closure": (
+        "make",
+        "import functools\n@functools.cache\ndef make():\n  seen = []\n  return lambda: seen.append(1)",
+        "make()()",
+    ),
+    "result in cachetools": (
+        "store",
+        "import cachetools\nstore = cachetools.cached({})(lambda: [])",
+        "store().append(key)",
+    ),
+    "cached property": (
+        "BOX",
+        "import functools\nclass Box:\n  seen = functools.cached_property(lambda _: [])\nBOX = Box()",
+        "BOX.seen.append(key)",
+    ),
+    "one of two closures": (
+        "seen",
+        "def make(seen): return lambda: seen.append(1)\nfirst, second = make([]), make([])",
+        "first(), second",
+    ),
+    "dispatched function": (
+        "SEEN",
+        (
+            "import functools\nSEEN = []\nnote = functools.singledispatch(id)\n"
+            "note.register(str, lambda key: SEEN.append(key))"
+        ),
+        "note(key)",
+    ),
+    "attribute of a dictionary": ("BOX", "class Box(dict): pass\nBOX = Box()", "BOX.last = key"),
+    "order": (
+        "TURNS",
+        "import collections\nTURNS = collections.OrderedDict(a=1, b=1)",
+        "TURNS.move_to_end('a')",
+    ),
+    "member of an enum": ("A", "import enum\nclass Step(enum.Enum): A = 1", "Step.A.last = key"),
+    "own generator of numbers": (
+        "DICE",
+        "import random\nclass Dice(random.Random): pass\nDICE = Dice(1)",
+        "DICE.random()",
+    ),
+    "hash": ("HASH", "import hashlib\nHASH = hashlib.sha256()", "HASH.update(b'a')"),
+    "thread's variable": (
+        "LOCAL",
+        "import threading\nLOCAL = threading.local()",
+        "LOCAL.last = key",
+    ),
+    "context variable": (
+        "last",
+        "import contextvars\nLAST = contextvars.ContextVar('last')",
+        "LAST.set(key)",
+    ),
+    "decimal context": ("decimal", "import decimal", "decimal.getcontext().prec = 3"),
+    "default of a pydantic field": (
+        "Order.id",
+        (
+            "import itertools, pydantic\nclass Order(pydantic.BaseModel):\n"
+            "  id: int = pydantic.Field(default_factory=itertools.count().__next__)"
+        ),
+        "Order()",
+    ),
+    "module as an argument": (
+        "SEEN",
+        "import helper\ndef note(it): it.SEEN[1] = 1",
+        "note(helper)",
+    ),
+    "module by its name": (
+        "FOUND_BY_NAME",
+        "import sys\nFOUND_BY_NAME = []",
+        "sys.modules[__name__].FOUND_BY_NAME.append(key)",
+    ),
 }
 
 CLOSED = {
@@ -68,7 +170,7 @@ import abc, datetime, decimal, fractions, functools, ipaddress, json, logging, o
 import string, struct, sys, threading, types, typing, uuid, zoneinfo
 from math import sqrt
 from sys import stderr
-import pydantic
+import contextvars, enum, hmac, prometheus_client, pydantic
 class Shape(abc.ABC):
     @property
     def sides(self): return 0
@@ -90,7 +192,21 @@ OTHERS = (
     datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC), string.Template("$a"), int | None,
     typing.Optional[int], list[int], types.MappingProxyType({"a": 1}), str.lower, str.__add__, ...,
 )
+@functools.lru_cache(2)
+def listed(value): return [value]
+size = functools.singledispatch(len)
+class Access(enum.Flag):
+    READ, WRITE = 1, 2
+class Settings:
+    limits = functools.cached_property(lambda _: [1])
+settings, rounding, decoder = Settings(), decimal.Context(prec=2), json.JSONDecoder()
+adapter, signer = logging.LoggerAdapter(log), hmac.new(b"key", digestmod="sha256")
+calls = prometheus_client.Counter("calls", "Calls", registry=None)
+request = contextvars.ContextVar("request", default=None)
 def use(key):
+    [listed(number) for number in range(600)], size(key), ~Access(3), settings.limits
+    rounding.divide(1, 3), decoder.decode("{}"), adapter.info(key), signer.copy().update(b"a")
+    calls.inc(), request.get()
     with lock:
         log.debug(key), pattern.match(key), str(path), hash(path), network.broadcast_address
         header.pack(1), encoder.encode(key), first(key), sqrt(2), stderr.flush(), double(key)
@@ -251,6 +367,128 @@ async def test_a_module_that_only_a_method_imports_is_watched(notes, tmp_path, m
         del sys.modules["shelves"], sys.modules["shelves.books"]
 
 
+@pytest.mark.parametrize("failure", ["raise KeyError('SETTING')", "raise SystemExit"])
+async def test_the_watch_performs_no_import_of_a_method(notes, user_package, failure):
+    user_package(mail=f"import helper\nhelper.SEEN['imported'] = 1\n{failure}")
+    log = Log(notes("", "if not key: import parts.mail"), size=1)
+    log.call(1, "put", "a")
+    log.save(1)
+    assert not sys.modules["helper"].SEEN
+    with pytest.raises((KeyError, RuntimeError, SystemExit)):
+        log.call(1, "put", "")
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "from parts import stock; stock.note_key(key)",
+        "import parts.stock as stock; stock.note_key(key)",
+        "__import__('importlib').import_module('parts.stock').note_key(key)",
+    ],
+)
+async def test_a_late_import_is_no_change_but_its_data_is(notes, user_package, statement):
+    stock = "import parts.cycle\nLATE = []\ndef note_key(key): key and LATE.append(key)"
+    user_package(stock=stock, cycle="import parts.stock")
+    log = Log(notes("", statement), size=1)
+    log.call(1, "put", "")
+    log.save(1)
+    assert type(sys.modules["parts.stock"].__loader__) is SourceFileLoader
+    log.call(1, "put", "a")
+    assert declaration(log) == ["LATE"]
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        "lazy from parts.mail import THING",
+        "class Proxy:\n  __class__ = property(lambda _: 1 / 0)\nTHING = Proxy()",
+        "class Rows(list):\n  def __iter__(self): raise OSError\nTHING = Rows()",
+    ],
+)
+async def test_a_value_that_fails_when_it_is_examined_stops_no_member(notes, user_package, head):
+    user_package(mail="raise SystemExit")
+    log = Log(notes(head, "key or THING"), size=1)
+    log.call(1, "put", "a")
+    log.save(1)
+
+
+LIBRARY = """
+CALLS = []
+def work(): CALLS.append(1)
+class Pool:
+    made = []
+    def take(self): self.made.append(1)
+"""
+
+
+@pytest.fixture
+def install(monkeypatch, tmp_path):
+    """Return a function that installs a distribution, each of whose modules is `LIBRARY`."""
+    folder, installed = tmp_path / "site-packages", []
+    folder.mkdir()
+    monkeypatch.syspath_prepend(folder)
+
+    def write(*modules, **files):
+        info = folder / f"{modules[0]}-1.dist-info"
+        info.mkdir()
+        (info / "RECORD").write_text("".join(f"{name}.py,,\n" for name in modules))
+        for name, text in files.items():
+            (info / name.replace("_json", ".json")).write_text(text)
+        for name in modules:
+            (folder / f"{name}.py").write_text(LIBRARY)
+        installed.extend(modules)
+
+    yield write
+    for name in installed:
+        sys.modules.pop(name, None)
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(
+    ("files", "is_watched"),
+    [
+        ({}, False),
+        ({"direct_url_json": "{}"}, True),
+        ({"direct_url_json": "{}", "INSTALLER": "conda"}, False),
+    ],
+)
+async def test_only_the_users_own_distributions_have_their_variables_watched(
+    notes, install, files, is_watched
+):
+    install("tools", **files)
+    log = Log(notes("from tools import work", "work()"), size=1)
+    log.call(1, "put", "a")
+    assert ("tools.CALLS" in log[1].state.variables.problem()) == is_watched
+
+
+@pytest.mark.medium
+async def test_the_distribution_of_a_base_class_is_the_users_own(notes, install):
+    install("tools", "more_tools")
+    base = notes("import tools, more_tools", "more_tools.work()")
+    log = Log(type("Notes", (base, import_module("tools").Pool), {}), size=1)
+    log.call(1, "put", "a")
+    assert declaration(log) == ["CALLS"]
+
+
+@pytest.mark.medium
+async def test_the_class_of_a_librarys_object_is_watched_and_declared_with_it(notes, install):
+    install("tools")
+    source = "import tools\nPOOL = tools.Pool()", "POOL.take()"
+    log = Log(notes(*source), size=1)
+    log.call(1, "put", "a")
+    assert declaration(log) == ["Pool.made"]
+    log.start(1, notes(*source), caches=["POOL"])
+    log.call(1, "put", "b")
+    log.save(1)
+
+
+async def test_a_variable_that_only_shares_its_name_with_an_attribute_is_not_watched(notes):
+    log = Log(notes("import helper\nhelper.LIMIT = 1", "self.SEEN = helper.LIMIT"), size=1)
+    sys.modules["helper"].SEEN["by the application"] = 1
+    log.call(1, "put", "a")
+    log.save(1)
+
+
 async def test_a_new_queue_in_place_of_a_used_one_ends_the_alarm(notes):
     statement = "global KEYS; KEYS = KEYS if key else queue.Queue(); key and KEYS.put(key)"
     log = Log(notes("import queue\nKEYS = queue.Queue()", statement), size=1)
@@ -261,12 +499,13 @@ async def test_a_new_queue_in_place_of_a_used_one_ends_the_alarm(notes):
 
 
 async def test_a_declared_variable_is_not_searched_for_changes(notes):
-    counting = "def __iter__(self): Rows.reads += 1; return iter(())"
-    head = f"class Rows(list):\n  reads = 0\n  {counting}"
+    head = "import array\nclass Rows(array.array):\n  reads = 0\n"
+    head += "  def __reduce_ex__(self, _): Rows.reads += 1; return 'TABLE'"
     log = Log(notes("", "pass"), size=1)
-    log.start(1, notes(f"{head}\nTABLE = Rows()", "len(TABLE)"), caches=["TABLE", "reads"])
+    log.start(1, notes(f"{head}\nTABLE = Rows('b')", "len(TABLE)"), caches=["TABLE", "reads"])
     log.call(1, "put", "a")
     before = sys.modules["app"].Rows.reads
+    assert before
     assert log.digests()
     log.save(1)
     assert sys.modules["app"].Rows.reads == before
