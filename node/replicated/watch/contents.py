@@ -61,7 +61,7 @@ _IMMUTABLE: Final = (
 
 _HASHES: Final = frozenset({"_hashlib", "_blake2", "_md5", "_sha1", "_sha2", "_sha3"})
 
-_TRANSPARENT: Final = (
+_TRANSPARENT: Final[tuple[type, ...]] = (
     CellType, MethodType, MappingProxyType, partial, property, staticmethod, classmethod,
     SimpleNamespace, GenericAlias, Template, Interpolation, type({}.keys()), type({}.values()),
     type({}.items()),
@@ -378,7 +378,7 @@ class _Walk:
         for slot in slots:
             self._add_rows(map(_in_slot, repeat(slot), group))
         has_dict = dictionary_of(group[0]) is not None
-        dicts = list(map(dictionary_of, group)) if has_dict else []
+        dicts: list[Any] = list(map(dictionary_of, group)) if has_dict else []
         if slots or has_dict:
             self.holders += group
         if not cached or not has_dict:

@@ -78,7 +78,7 @@ class _Space:
 
     members: Mapping[str, object]
     known: set[str]
-    watch_new: Callable[[str], None]
+    watch_new: Callable[[str], object]
 
 
 class Reach:
@@ -94,7 +94,7 @@ class Reach:
         self._results = Results(self._is_own)
         self._variables: dict[object, Variable] = {}
         self._spaces: dict[int, _Space] = {}
-        self._searched: dict[int, object] = {}
+        self._searched: dict[int, Any] = {}
         self._left: list[object] = []
         self._found_through: dict[int, Variable | None] = {}
         """The user's variable that has first led to each class or function."""
@@ -240,7 +240,7 @@ class Reach:
 
     def _add_subclasses(self) -> None:
         for kind in list(self._searched.values()):
-            if issubclass(type(kind), type) and self._is_own(module_of(kind)):  # type: ignore[arg-type]
+            if issubclass(type(kind), type) and self._is_own(module_of(kind)):
                 self._left += type.__subclasses__(kind)
 
     def _visit_class(self, kind: type) -> None:
@@ -360,7 +360,7 @@ class Reach:
             else:
                 self._hold(module, _wanted_by(names))
 
-    def _hold(self, module: ModuleType, wanted: Collection[str] | None) -> None:
+    def _hold(self, module: Any, wanted: Collection[str] | None) -> None:
         """Watch a module that code has as a value. None stands for all of its variables."""
         namespace = _namespace_of(module)
         if "__name__" not in namespace or not self._is_own(namespace["__name__"]):
