@@ -20,9 +20,9 @@ pytestmark = pytest.mark.slow
 
 FOUND_BY = {
     "execute-old-calls": (1, RIGHT_RELEASE),
-    "drop-by-majority": (1, NOT_DROPPED),
-    "excuse-late-absence": (1, NOT_DROPPED),
-    "ignore-back": (133, NOT_DROPPED),
+    "drop-by-majority": (57, NOT_DROPPED),
+    "excuse-late-absence": (57, NOT_DROPPED),
+    "ignore-back": (53, NOT_DROPPED),
     "forward-in-flight-again": (3, AT_MOST_ONCE),
     "never-ready": (5, ENDS),
     "outdated-keeps-log": (3, BOUNDED),
@@ -80,7 +80,7 @@ def with_faults(seed, *faults):
 
 def test_a_stale_object_is_found_in_a_member_that_has_missed_the_canary():
     world = with_faults(
-        3,
+        1,
         {"kind": Kind.TRANSFER, "at": 400 * MS, "target": 1},
         {"kind": Kind.ISOLATE, "at": 500 * MS, "target": 3, "until": 1300 * MS},
         {"kind": Kind.CANARY, "at": 900 * MS, "target": 1},
