@@ -24,6 +24,7 @@ from typing import Final
 
 import trio
 
+from gong.findings import Finding, Kind
 from gong.harness.cluster.keeper import children_of
 from gong.harness.cluster.network.bypasses import ANY_NODE, bypasses_of
 from gong.harness.cluster.network.direct import LOOPBACK
@@ -47,6 +48,8 @@ from gong.node.runtime.nursery import bare_errors
 type OnRefusal = Callable[[int | None, str], None]
 """Is called with the node, unless it is a migration, and a message. The call has not returned yet."""
 
+TRAFFIC: Final = "the traffic"
+"""The subject of the gap that traffic leaves if it avoids a fault."""
 ANYWHERE: Final = "*"
 _OF_THE_MACHINE: Final = re.compile(
     r"(/var)?/run/(nscd|nslcd|systemd|dbus|avahi-daemon|samba|user/\d+/(bus|systemd))\b.*"
@@ -62,8 +65,10 @@ _USE_NAMESPACES: Final = "pass --network namespaces or --virtual-time"
 class _Watch:
     """The `Policy` of one cluster."""
 
-    def __init__(self, cluster: SystemCluster, hints: list[str], on_refusal: OnRefusal) -> None:
-        self._cluster, self._hints, self._on_refusal = cluster, hints, on_refusal
+    def __init__(
+        self, cluster: SystemCluster, findings: list[Finding], on_refusal: OnRefusal
+    ) -> None:
+        self._cluster, self._findings, self._on_refusal = cluster, findings, on_refusal
         self._network, self._bypasses = cluster.network, bypasses_of(cluster.network)
         self._numbers = {place.name: place.number for place in cluster.places}
         self._allowed: Sequence[str] = getattr(cluster.system, "allow_outside", ())
@@ -99,8 +104,8 @@ class _Watch:
         risk = "reached servers outside the test" if self._confines else "bypassed the proxies"
         hint = f"gong cannot watch all connections, so they may have {risk}: {why}"
         is_relevant = self._confines or isinstance(self._network, Proxies)
-        if is_relevant and hint not in self._hints:
-            self._hints.append(hint)
+        if is_relevant and Finding.hint(hint) not in self._findings:
+            self._findings.append(Finding.hint(hint))
 
     async def decide(self, name: str, attempt: Attempt) -> int | None:
         source, network = self._numbers.get(name, CLIENTS), self._network
@@ -179,13 +184,13 @@ class _Watch:
 
 @asynccontextmanager
 async def watching_connections(
-    cluster: SystemCluster, hints: list[str], bypasses: list[str], on_refusal: OnRefusal
+    cluster: SystemCluster, findings: list[Finding], on_refusal: OnRefusal
 ) -> AsyncIterator[None]:
     """Watch the servers that start within the block, which stops them at its end.
 
-    The traffic that has avoided a fault is described in `bypasses`, and all else in `hints`.
+    It adds hints to `findings`, and a gap for the traffic that has avoided a fault.
     """
-    watch = _Watch(cluster, hints, on_refusal)
+    watch = _Watch(cluster, findings, on_refusal)
     with bare_errors():
         async with trio.open_nursery() as nursery:
             if (logs := watch.logs()) and sys.platform == "linux" and not is_sandboxed():
@@ -195,8 +200,9 @@ async def watching_connections(
             finally:
                 if watch.has_links and not is_sandboxed():
                     watch.note_datagram_sockets()
-                hints += watch.dead_ends()
-                bypasses += bypasses_of(cluster.network).describe([n.name for n in cluster.places])
+                findings += map(Finding.hint, watch.dead_ends())
+                bypasses = bypasses_of(cluster.network).describe([n.name for n in cluster.places])
+                findings += (Finding.doubt(Kind.FAULT_GAP, each, TRAFFIC) for each in bypasses)
                 with trio.CancelScope(shield=True):
                     await cluster.stop()
             nursery.cancel_scope.cancel()

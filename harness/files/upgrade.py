@@ -1,4 +1,4 @@
-"""Read a run's `run.json`, `plan.json` and `result.json` as today's gong would have written them.
+"""Read a run's options, plan, observations and result as today's gong would have written them.
 
 This module knows how each earlier release differed, so that other code knows one format. It rewrites
 no file. A value of the wrong type is left as it is, for the caller's validation to report.
@@ -24,6 +24,19 @@ _NAMED_FAILURES: Final = frozenset(
 )
 """Up to 0.3.0, the reason for a failure began with one of these, unless a server had exited."""
 _OF_A_COMMAND: Final = "failed command "
+_REMARKS: Final[Mapping[str, Json]] = {
+    "earlier_crashes": {"level": "suspect", "kind": "crash"},
+    "warnings": {"level": "note", "kind": "hint"},
+    "disk_warnings": {"level": "note", "kind": "hint", "outcomes": ["passed", "undecided"]},
+    "unreached_files": {"level": "inconclusive", "kind": "gap in a fault", "subject": "the files"},
+    "unreached_traffic": {
+        "level": "inconclusive",
+        "kind": "gap in a fault",
+        "subject": "the traffic",
+    },
+    "coverage_notes": {"level": "note", "kind": "coverage"},
+    "notes": {"level": "note", "kind": "remark"},
+}
 
 
 def read_description(run: Path, *, expected: str = EXPECTED) -> Json:
@@ -53,6 +66,20 @@ def _was_edited(run: Path, plan: Json) -> bool:
 
 def _seeds(faults: list[Json]) -> list[str]:
     return sorted(str(each.get("seed", 0)) for each in faults)
+
+
+def upgraded_observations(stored: Json) -> Json:
+    """Format 1, up to 0.11.0, had a list of sentences for each kind of remark."""
+    if stored.get("observations") != 1:
+        return stored
+    if not isinstance(remarks := stored.get("remarks"), dict):
+        return stored | {"observations": 2}
+    rest = {name: value for name, value in remarks.items() if name not in _REMARKS}
+    findings = []
+    for name, fields in _REMARKS.items():
+        texts = remarks.get(name, [])
+        findings += [fields | {"text": t} for t in texts] if isinstance(texts, list) else [texts]
+    return stored | {"observations": 2, "remarks": rest | {"findings": findings}}
 
 
 def read_result(run: Path, *, expected: str = EXPECTED) -> Json:

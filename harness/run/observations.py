@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
-from gong.findings import Kind
+from gong.findings import Finding, Kind
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.cluster.rivals import Rivals
@@ -196,19 +196,15 @@ class Remarks:
     problem_kind: Kind = Kind.CUT_SHORT
     signal: int | None = None
     """The signal that interrupted the run."""
-    warnings: list[str] = field(default_factory=list)
-    """Hints, which leave the outcome alone. The name is that in `observations.json`."""
-    disk_warnings: list[str] = field(default_factory=list)
-    """What the disk faults could not show. Beside a failure, that would be a wrong lead."""
-    unreached_files: list[str] = field(default_factory=list)
-    unreached_traffic: list[str] = field(default_factory=list)
-    """Why the disk faults may have reached no node's data, and the traffic that has avoided a fault."""
-    earlier_crashes: list[str] = field(default_factory=list)
-    """The crashes in the runs that have prepared this one, whose logs are not kept."""
-    notes: list[str] = field(default_factory=list)
-    """Sentences that are shown with any verdict, such as what a power cut lost."""
-    coverage_notes: list[str] = field(default_factory=list)
-    """The notes that only say how much the run has tested."""
+    findings: list[Finding] = field(default_factory=list)
+
+    def note(self, *texts: str) -> None:
+        """Add sentences that are shown with any verdict, such as what a power cut lost."""
+        self.findings += map(Finding.note, texts)
+
+    def hint(self, *texts: str) -> None:
+        """Add notes on which the user can act."""
+        self.findings += map(Finding.hint, texts)
 
     def add_problems(self, problems: Sequence[str]) -> None:
         """Add reasons why the run is undecided."""

@@ -85,7 +85,7 @@ async def run_cluster(
     directory.write_plan(_faults_of(run, directory))
     header = _header_of(run)
     if why := why_facts_are_unused(run.system, options):
-        remarks.notes.append(f"The declared facts are not used: {why}.")
+        remarks.note(f"The declared facts are not used: {why}.")
     waits_for_quiet = run.system.topology.waits_for_quiet(run.test.own_workload)
 
     def is_idle() -> bool:
@@ -411,7 +411,7 @@ class _Run:
             loading.cancel()
         elif self._progress.phase == "loading":
             seconds = trio.current_time() - self._progress.started_at
-            self._remarks.warnings.append(
+            self._remarks.hint(
                 f"the load ended after {seconds:.1f} s, so later faults hit an idle system"
             )
 

@@ -320,8 +320,7 @@ class RunningSystem(ManualFaults):
         for tested in self._loads or [self._without_load]:
             tested.end()
         # Each load has reported the state of the same cluster.
-        for found in (self._remarks.warnings, self._remarks.notes, self._remarks.coverage_notes):
-            found[:] = _distinct([found])
+        self._remarks.findings[:] = dict.fromkeys(self._remarks.findings)
         self._on_end()
 
     def _observed(self) -> Observed:

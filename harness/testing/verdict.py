@@ -206,5 +206,5 @@ class ManualRun:
             ]
             header = {"model": UNNAMED, "nodes": named["nodes"]}
             save_history(path, replace(history, operations=shown, header=header))
-            self.context.remarks.notes.append("The history shows Python values by their repr.")
+            self.context.remarks.note("The history shows Python values by their repr.")
         return history

@@ -323,6 +323,11 @@ class Finding(Struct, frozen=True, omit_defaults=True):
         return cls(Level.NOTE, text)
 
     @classmethod
+    def hint(cls, text: str, outcomes: Collection[Outcome] | None = None) -> Self:
+        """Return a note on which the user can act, so that even a short summary has it."""
+        return cls(Level.NOTE, text, outcomes, kind=Kind.HINT)
+
+    @classmethod
     def doubt(cls, kind: Kind, text: str, subject: str = "", *, invalidates: bool = False) -> Self:
         """Return a reason to distrust the verdict on a history.
 

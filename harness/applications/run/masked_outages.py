@@ -126,7 +126,7 @@ async def repeat_masked_outages(
     if not (described := outages.describe(layout)):
         return None
     context.recorder.annotate("nemesis", "repeat-outages", {"outages": described})
-    context.remarks.notes.append(
+    context.remarks.note(
         "A restart can hide that a service never reconnects, so gong repeated these outages "
         f"after healing: {described}."
     )

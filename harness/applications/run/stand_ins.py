@@ -32,7 +32,7 @@ def review_stand_ins(
         if role not in after:
             continue
         with suppress(*_DAMAGED):
-            remarks.warnings += (f"{role} {each}" for each in remarks_in(node.data))
+            remarks.hint(*(f"{role} {each}" for each in remarks_in(node.data)))
             records = records_in(node.data)[after[role] :]
             if missed := stand_in.without_id(records):
                 text = f"{role} {stand_in.describe_missed(missed, total=len(records))}"

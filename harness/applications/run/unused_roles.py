@@ -14,7 +14,7 @@ def with_unused_roles(ends: Ends, cluster: SystemCluster, stack: Stack, remarks:
     if remarks.problem:
         remarks.add_problems([*stack.dead_ends()])
     else:
-        remarks.warnings += stack.dead_ends()
+        remarks.hint(*stack.dead_ends())
     layout, network = cluster.layout, cluster.network
     if not isinstance(network, Proxies):
         return ends

@@ -16,16 +16,15 @@ from typing import Any, Final, NamedTuple
 
 import trio
 
+from gong.findings import Finding
 from gong.harness.cluster.disk.failures import DiskFault
 from gong.harness.cluster.disk.fuse import UNMOUNT
 from gong.harness.cluster.disk.notes import (
     describe_failure,
     describe_loss,
     describe_losses,
-    describe_luck,
-    describe_unreached,
     describe_unsupported,
-    describe_usage,
+    findings_about,
 )
 from gong.harness.cluster.disk.process import backing_directory
 from gong.harness.cluster.disk.tripwire import BELL
@@ -309,17 +308,13 @@ async def open_disks(
     directories: Mapping[int, Path],
     log: Path,
     model: str = "ext4",
-    notes: list[str] | None = None,
-    *,
-    hints: list[str] | None = None,
-    unreached: list[str] | None = None,
+    findings: list[Finding] | None = None,
 ) -> AsyncIterator[dict[int, Disk]]:
     """Create each node's directory, which must not exist, and mount a disk on it.
 
-    Leaving the block unmounts the disks and leaves their files in the directories. It also adds
-    sentences to `notes` about what power cuts lost under the crash `model`, and what was unsupported,
-    and then to `hints` about what a pass does not show. That goes to `unreached`
-    instead if no node has synced any data.
+    Leaving the block unmounts the disks and leaves their files in the directories. It also adds to
+    `findings` what power cuts lost under the crash `model`, what was unsupported, and what a pass does
+    not show.
 
     Raises:
         DiskError: a disk could not be mounted, or its process ended within the block.
@@ -335,19 +330,15 @@ async def open_disks(
                 for disk in disks.values():
                     await disk.unsupported()  # or a server would be blamed for a disk that has died
         finally:
-            if notes is not None:
+            if findings is not None:
                 named = {directories[node].name: disk for node, disk in disks.items()}
                 with trio.CancelScope(shield=True):
                     usages = {name: await disk.usage() for name, disk in named.items()}
                     denied = [await disk.unsupported() for disk in named.values()]
                 losses = {name: disk.losses for name, disk in named.items()}
-                notes += describe_losses(model, losses, log.name)
-                notes += describe_unsupported(ChainMap(*denied))
-                notes += describe_usage(usages)
-                if hints is not None and unreached is not None:
-                    is_reached = any(each.is_synced for each in usages.values())
-                    (hints if is_reached else unreached).extend(describe_unreached(usages))
-                    hints += describe_luck(usages)
+                findings += map(Finding.note, describe_losses(model, losses, log.name))
+                findings += map(Finding.note, describe_unsupported(ChainMap(*denied)))
+                findings += findings_about(usages)
 
 
 @asynccontextmanager

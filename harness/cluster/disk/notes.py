@@ -1,11 +1,15 @@
 """What a run's verdict says about its disks."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from typing import Final
 
+from gong.findings import UNLESS_FAILED, Finding, Kind
 from gong.harness.cluster.disk.usage import Usage
 from gong.harness.cluster.disk.volume import Loss
 
+FILES: Final = "the files"
+"""The subject of the gap that is left if the disk faults may have reached no node's data."""
 _SHOWN_CUTS: Final = 3
 _SHOWN_DETAILS: Final = 3
 _SYNC_CAVEAT: Final = "Calls of sync() and syncfs() do not reach gong's file system."
@@ -68,7 +72,17 @@ def describe_unsupported(features: Mapping[str, str]) -> list[str]:
     ]
 
 
-def describe_usage(usages: Mapping[str, Usage]) -> list[str]:
+def findings_about(usages: Mapping[str, Usage]) -> Iterator[Finding]:
+    """Say how the nodes have used their disks, and what a pass therefore does not show."""
+    yield from map(Finding.note, _describe_usage(usages))
+    hint = partial(Finding.hint, outcomes=UNLESS_FAILED)  # beside a failure, it would mislead
+    is_reached = any(each.is_synced for each in usages.values())
+    for text in _describe_unreached(usages):
+        yield hint(text) if is_reached else Finding.doubt(Kind.FAULT_GAP, text, FILES)
+    yield from map(hint, _describe_luck(usages))
+
+
+def _describe_usage(usages: Mapping[str, Usage]) -> list[str]:
     """Name the limits of the faults that matter for these nodes."""
     disks, notes = usages.values(), []
     if any(u.exclusive_syncs for u in disks) and not any(u.overlapped_syncs for u in disks):
@@ -78,7 +92,7 @@ def describe_usage(usages: Mapping[str, Usage]) -> list[str]:
     return notes
 
 
-def describe_unreached(usages: Mapping[str, Usage]) -> list[str]:
+def _describe_unreached(usages: Mapping[str, Usage]) -> list[str]:
     """Name the nodes whose data the faults may not have reached."""
     if not any(usage.faults for usage in usages.values()):
         return []
@@ -100,7 +114,7 @@ def describe_unreached(usages: Mapping[str, Usage]) -> list[str]:
     return found
 
 
-def describe_luck(usages: Mapping[str, Usage]) -> list[str]:
+def _describe_luck(usages: Mapping[str, Usage]) -> list[str]:
     """Name the files that have survived a power cut only because of the disk model."""
     found = []
     for how, (pattern, remedy) in _REPLACEMENTS.items():

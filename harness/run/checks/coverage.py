@@ -8,6 +8,8 @@ from typing import Final, NamedTuple
 from gong.findings import UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
+from gong.harness.cluster.connections import TRAFFIC
+from gong.harness.cluster.disk.notes import FILES
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.injected import Injected
 from gong.harness.faults.interface import NOT_REJOINED
@@ -157,14 +159,13 @@ def _without_success(run: EndedRun) -> Iterator[Finding | Row]:
 
 def _unreached(run: EndedRun) -> Iterator[Row]:
     """Report whether the files and the traffic were within reach of the faults."""
-    remarks, kinds = (
-        run.observed.remarks,
-        {n: KINDS.get(n.partition(":")[0]) for n in run.observed.faults.faults},
-    )
-    for subject, texts, is_needed in (
-        ("the files", remarks.unreached_files, lambda need: need is Need.DISK),
-        ("the traffic", remarks.unreached_traffic, lambda need: isinstance(need, Ability)),
+    gaps = [each for each in run.observed.remarks.findings if each.kind is Kind.FAULT_GAP]
+    kinds = {name: KINDS.get(name.partition(":")[0]) for name in run.observed.faults.faults}
+    for subject, is_needed in (
+        (FILES, lambda need: need is Need.DISK),
+        (TRAFFIC, lambda need: isinstance(need, Ability)),
     ):
+        texts = [each.text for each in gaps if each.subject == subject]
         faults = {name for name, kind in kinds.items() if kind and any(map(is_needed, kind.needs))}
         is_named = not faults.isdisjoint(run.options.named_faults)
         yield from (Row.missed(Due.FAULT, subject, text, is_required=is_named) for text in texts)

@@ -177,16 +177,19 @@ def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
 
 def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:
     """Pass on what the load, the disks and the streaming checker have remarked."""
-    observed, remarks = run.observed, run.observed.remarks
-    yield from findings(Level.SUSPECT, remarks.earlier_crashes, kind=Kind.CRASH)
-    yield from hints([*remarks.warnings, *run.checked.hints, *observed.streaming.notes])
-    yield from hints(remarks.disk_warnings, UNLESS_FAILED)
+    observed = run.observed
+    # `check_coverage` judges the gaps, because it knows which faults the user has asked for.
+    found = [each for each in observed.remarks.findings if each.kind is not Kind.FAULT_GAP]
+    found += hints([*run.checked.hints, *observed.streaming.notes])
     if links := observed.ends.half_open:
         text = (
             "connections that had died in silence were still open at the end of the run: "
             f"{', '.join(links)}. They have no keepalives, so a caller that waits "
             "there without a timeout waits forever"
         )
-        yield from hints([text], IF_FAILED)
-    yield from findings(Level.NOTE, remarks.coverage_notes, kind=Kind.COVERAGE)
-    yield from findings(Level.NOTE, [*remarks.notes, *run.checked.notes])
+        found += hints([text], IF_FAILED)
+    found += findings(Level.NOTE, run.checked.notes)
+    # A short summary keeps the last notes, and those on coverage matter least.
+    yield from sorted(
+        found, key=lambda each: (each.kind is Kind.REMARK, each.kind is Kind.COVERAGE)
+    )

@@ -295,9 +295,7 @@ class Adapted(SystemFactory):
                     cluster.kill(node)  # a crash at the refusal would count against it
 
         try:
-            async with watching_connections(
-                cluster, remarks.warnings, remarks.unreached_traffic, note_refusal
-            ):
+            async with watching_connections(cluster, remarks.findings, note_refusal):
                 with running:
                     yield
         except Exception as error:  # a test that drives the system by hand has met the refusal

@@ -18,11 +18,10 @@ def collect_ends(
     """Return the unexpected exits and the bugs in the adapter, and add the cluster's remarks."""
     cluster.check_alive()
     defects = [*cluster.defects, *(clients.defects if clients else ())]
-    remarks.notes += cluster.restart_notes()
-    remarks.warnings += cluster.forced_stops.values()
-    remarks.warnings += (*cluster.start_hints, *cluster.unread_assertions())
+    remarks.note(*cluster.restart_notes())
+    remarks.hint(*cluster.forced_stops.values(), *cluster.start_hints, *cluster.unread_assertions())
     if cluster.sole_writer is not None and has_loaded:
-        remarks.warnings += cluster.sole_writer.hints()
+        remarks.hint(*cluster.sole_writer.hints())
     remarks.add_problems(cluster.hook_errors)  # --keep gives its verdict now
     return Ends(
         unexpected_ends=[*cluster.unexpected_ends, *cluster.system.complaints()],

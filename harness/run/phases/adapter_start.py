@@ -119,7 +119,7 @@ async def try_values(
         )
         if longest == sizes[-1]:
             return TriedValues(knows_absent=True, bytes_max=declared)
-        context.remarks.notes.append(_note_on_values(keys[-1], sizes, longest))
+        context.remarks.note(_note_on_values(keys[-1], sizes, longest))
         return TriedValues(knows_absent=longest is not None, bytes_max=longest)
     is_built_in = not context.test.own_workload
     has_plain_keys = is_built_in and options.keys and options.workload in WRITE_ONCE_WORKLOADS

@@ -33,7 +33,7 @@ def hasten_keepalives(cluster: SystemCluster, context: RunContext, *, has_backlo
         context.fault_stats.backoff_s = max(context.fault_stats.backoff_s, READ_TIMEOUTS_S)
     if slow := [end for end in ends if _REMARKABLE_S < end.left_s < inf and end.is_caller]:
         minutes = max(end.left_s for end in slow) / 60
-        context.remarks.notes.append(
+        context.remarks.note(
             f"Half-open connections ({', '.join(_links(cluster, slow))}) would have lasted for up "
             f"to {minutes:.0f} more minutes unless they were used. gong had their keepalive probes "
             "sent early, so this run does not show that delay."

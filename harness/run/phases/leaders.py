@@ -63,7 +63,7 @@ async def note_replicas(cluster: SystemCluster, context: RunContext) -> None:
             context.fault_stats.replica_sets = declared
             return
         problem = "leaves out a shard that the node leads"
-    context.remarks.warnings.append(
+    context.remarks.hint(
         f"gong treats all nodes as replicas, because the adapter's replicated_shards() {problem}"
     )
 
@@ -98,7 +98,7 @@ async def record_shards(cluster: SystemCluster, context: RunContext) -> None:
     try:
         shards = await shards_of_keys(system, cluster.places[0], keys)
     except ShardsUnknown as problem:
-        context.remarks.warnings.append(
+        context.remarks.hint(
             f"the figures are for the whole system, because the adapter's shard_of() {problem}"
         )
         return

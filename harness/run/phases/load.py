@@ -6,6 +6,7 @@ from functools import partial
 from typing import Final
 
 from gong.checker.support.garbage import collecting_only_new_objects
+from gong.findings import Finding, Kind, Level
 from gong.harness.faults.traits import Need
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Loaded
@@ -61,13 +62,14 @@ async def play_load(
             played=played,
         )
     if dropped := played.given_up:
-        remarks.warnings.append(f"no client was free in time for {dropped:,} of the requests")
+        remarks.hint(f"no client was free in time for {dropped:,} of the requests")
     asked = workload.operations or tuple(played.sent)
     if not asked:
         remarks.problem = remarks.problem or "the load sent no request"
     elif context.test.own_workload is not None:
         sent = ", ".join(f"{f} ({count:,})" for f, count in played.sent.items())
-        remarks.coverage_notes.append(f"The load sent these requests: {sent}.")
+        text = f"The load sent these requests: {sent}."
+        remarks.findings.append(Finding(Level.NOTE, text, kind=Kind.COVERAGE))
     return Loaded(asked=asked)
 
 

@@ -55,9 +55,7 @@ async def maintaining(
         nursery.start_soon(maintain)
         yield failed
         nursery.cancel_scope.cancel()
-    context.remarks.notes += [
-        f"The maintenance {n} ran {times(count)}." for n, count in done.items()
-    ]
+    context.remarks.note(*(f"The maintenance {n} ran {times(count)}." for n, count in done.items()))
     stats = context.fault_stats
     stats.survey.maintained.update(done)
     if any(Need.MAINTENANCE in stats.traits[n].needs for n in stats.traits if stats.effects.get(n)):

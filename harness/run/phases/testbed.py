@@ -67,14 +67,7 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
         model, remarks = options.disk_model, context.remarks
         async with (
             collecting_assertions(run),
-            open_disks(
-                places,
-                run / "disks.log",
-                model,
-                remarks.notes,
-                hints=remarks.disk_warnings,
-                unreached=remarks.unreached_files,
-            ) as disks,
+            open_disks(places, run / "disks.log", model, remarks.findings) as disks,
             system.open(context) as tested,
         ):
             layout = system.topology.layout(options.nodes)

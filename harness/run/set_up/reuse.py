@@ -15,6 +15,7 @@ from typing import Final, get_args
 import msgspec
 from xxhash import xxh3_128_hexdigest
 
+from gong.findings import Finding, Kind, Level
 from gong.harness.cluster.initial_data import remove_archives
 from gong.harness.concurrency.shared_cache import shared_file, unnamed_file
 from gong.harness.planning.options import Stage
@@ -75,12 +76,13 @@ class Start:
         """Tell the user how the run has started."""
         remarks = observed.remarks
         if not remarks.problem:  # otherwise the set-up has probably met the same problem
-            remarks.notes += self.notes
-        remarks.earlier_crashes += (
-            f"in a separate run of the set-up: {each}" for each in self.crashes
+            remarks.note(*self.notes)
+        remarks.findings += (
+            Finding(Level.SUSPECT, f"in a separate run of the set-up: {each}", kind=Kind.CRASH)
+            for each in self.crashes
         )
         if self.description.why_unrepeatable:
-            remarks.warnings.append(f"in the set-up, {self.description.why_unrepeatable}")
+            remarks.hint(f"in the set-up, {self.description.why_unrepeatable}")
         stage = None if self.archive is None else self.run.options.start_from
         setting = replace(observed.setting, reused=stage, cached=self.cached)
         return replace(observed, setting=setting)

@@ -57,6 +57,8 @@ _OWN_IN_OBSERVATIONS: Final = frozenset(
         *("caller", "callee"),
     }
 )
+_OWN_IN_FINDINGS: Final = frozenset({"level", "kind", "subject", "outcomes"})
+"""The findings among the observations have only gong's own words as their subjects."""
 _DATA_FIELDS: Final = ("key", "value")
 """The fields of an operation that a model reads."""
 
@@ -79,6 +81,10 @@ def masked_result(result: RunResult, secrets: Secrets) -> RunResult:
 def masked_observations(fields: dict[str, Any], secrets: Secrets) -> dict[str, Any]:
     """Return the JSON form of a run's observations without secrets."""
     masked: dict[str, Any] = secrets.masked_json(fields, _OWN_IN_OBSERVATIONS)
+    findings = fields["remarks"]["findings"]
+    masked["remarks"]["findings"] = [
+        secrets.masked_json(each, _OWN_IN_FINDINGS) for each in findings
+    ]
     probed = masked["healing"]["probed"] or {"writes": ()}
     unserved = (request for each in masked["healing"]["unserved"] for request in each["requests"])
     for request in (*probed["writes"], *unserved):  # its fields may have the names of gong's

@@ -14,7 +14,7 @@ import msgspec
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.obstacle import Obstacle
 from gong.harness.files.stored_json import read_json
-from gong.harness.files.upgrade import EXPECTED
+from gong.harness.files.upgrade import EXPECTED, upgraded_observations
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.run.observations import Observed
 from gong.harness.run.stored.directory import RunDirectory
@@ -22,7 +22,7 @@ from gong.harness.run.stored.masking import masked_observations
 from gong.history import History, Outcome
 from gong.history.files.atomic_file import written_whole
 
-VERSION: Final = 1
+VERSION: Final = 2
 
 
 class _Lengths(msgspec.Struct):
@@ -98,7 +98,7 @@ def read(directory: RunDirectory) -> Observed:
             f"was killed during it; `{command}` checks its history against a built-in model, and "
             "`gong replay` repeats the run with the checks of its test"
         )
-    fields = read_json(path, dict[str, Any], expected=EXPECTED)
+    fields = upgraded_observations(read_json(path, dict[str, Any], expected=EXPECTED))
     if (version := fields.get("observations")) != VERSION:
         raise InputError(f"{path}: its format is {version!r:.40}; this gong reads format {VERSION}")
     # The defaults of a lost part would describe a run in which nothing went wrong.

@@ -86,7 +86,7 @@ async def run_virtually(
         _note_outside_connections(observed, report)
         _note_missing_bytecode(remarks, report)
         if report.why_unrepeatable:
-            remarks.warnings.append(report.why_unrepeatable)
+            remarks.hint(report.why_unrepeatable)
         virtual_time = describe(
             run,
             directory,
@@ -105,7 +105,7 @@ async def run_virtually(
 
 def _note_missing_bytecode(remarks: Remarks, report: supervisor.Report) -> None:
     if report.uncompiled_bytes > _UNCOMPILED_BYTES_MAX:
-        remarks.notes.append(
+        remarks.note(
             f"The nodes compile {report.uncompiled_bytes // 1000:,} kB of Python at each start, "
             "because it has no bytecode. For faster runs, use `python -m compileall` on your code "
             "and its packages."
@@ -144,11 +144,11 @@ def _remark_on_inputs(
     """Tell the user about restored variables, hidden files, and a start without a snapshot."""
     if environment.changes:
         (folder / "variables.txt").write_text(f"{environment.remark()}\n", errors="replace")
-        remarks.notes.append(f"Variables {environment.remark(3)} (see --own-environment).")
+        remarks.note(f"Variables {environment.remark(3)} (see --own-environment).")
     if hidden := listings.hidden_entries(folder):
-        remarks.notes.append(what_was_hidden(hidden))
+        remarks.note(what_was_hidden(hidden))
     if runner.why_no_snapshot:
-        remarks.warnings.append(
+        remarks.hint(
             "each run starts slowly, because gong cannot take a snapshot of its Python process: "
             + runner.why_no_snapshot
         )
@@ -251,7 +251,7 @@ def _note_outside_connections(observed: Observed, report: supervisor.Report) -> 
     if observed.problem or observed.healing.stuck or observed.ends.unexpected_ends:
         observed.remarks.add_problems(list(_outside_connections(report)))
     elif report.unanswered_ports:
-        observed.remarks.warnings += _outside_connections(report)
+        observed.remarks.hint(*_outside_connections(report))
 
 
 def _outside_connections(report: supervisor.Report) -> Iterator[str]:

@@ -140,11 +140,11 @@ async def test_traffic_that_bypasses_a_fault_is_reported(tmp_path, kind):
         pytest.skip(problem)
     if kind == "proxies" and os.geteuid():
         pytest.skip("only root watches the connections of an adapter behind proxies")
-    warnings: list[str] = []
+    found = []
     async with (
         open_network(kind, nodes=2, random=Random(1)) as network,
         open_system(Pair(), directory=tmp_path, random=Random(), network=network) as cluster,
-        watching_connections(cluster, warnings, warnings, lambda _, problem: pytest.fail(problem)),
+        watching_connections(cluster, found, lambda _, problem: pytest.fail(problem)),
     ):
         await cluster.start_all()
         first, second = cluster.places
@@ -155,5 +155,5 @@ async def test_traffic_that_bypasses_a_fault_is_reported(tmp_path, kind):
     expected = [f"n1 used the Unix socket {second.data}/own to reach n2;"]
     if kind == "proxies":  # the similar case is UDP
         expected += [f"{second.address()} instead of its proxy to reach n2 (and 1 similar case)"]
-    for words, warning in zip(expected, warnings, strict=True):
-        assert words in warning
+    for words, finding in zip(expected, found, strict=True):
+        assert words in finding.text

@@ -24,17 +24,19 @@ ctypes.CDLL(None).prctl(0x59616D61, ctypes.c_ulong(-1))  # Yama: any process may
 """
 
 
+def texts(findings, *kinds):
+    return [each.text for each in findings if each.kind in kinds]
+
+
 @pytest.fixture
 def mounted(tmp_path):
     """Mount a disk that has a durable file of three pages."""
     need_disks()
 
     @asynccontextmanager
-    async def mounted(notes=None, found=None):
+    async def mounted(found=None):
         places, path = {1: tmp_path / "n1"}, tmp_path / "n1" / "file"
-        async with open_disks(
-            places, tmp_path / "log", "ext4", notes, hints=found, unreached=found
-        ) as disks:
+        async with open_disks(places, tmp_path / "log", "ext4", found) as disks:
             path.write_bytes(b"-" * 3 * PAGE)
             await disks[1].sync()
             await disks[1].note_installed()
@@ -126,7 +128,7 @@ async def test_a_note_says_if_the_caller_of_a_slow_sync_could_not_be_traced(moun
         await trio.run_process([sys.executable, "-c", program, path])
         await disk.cut_power()
         assert pages(path) == "a--"
-    assert "group commit" in notes[-1]
+    assert "group commit" in texts(notes, "remark")[-1]
 
 
 @pytest.mark.parametrize(("is_restarted", "left"), [(False, "---"), (True, "a--")])
@@ -154,7 +156,9 @@ async def test_no_fault_discards_a_store_to_a_mapping_in_silence(mounted, fault)
         assert await disk.heal(fault) == 0
         await disk.repair()
         assert pages(path) == "z--"
-    assert ["only through memory mappings" in note for note in notes] == [True] * (fault == "full")
+    assert ["only through memory mappings" in note for note in texts(notes, "remark")] == [True] * (
+        fault == "full"
+    )
 
 
 async def test_a_write_error_fails_the_sync_of_a_mapping(mounted):
@@ -203,21 +207,21 @@ def replace(path, *, is_synced):
 )
 async def test_a_remark_names_what_a_power_cut_could_not_show(mounted, serve, warning):
     warnings = []
-    async with mounted([], warnings) as (disk, path):
+    async with mounted(warnings) as (disk, path):
         serve(path)
         for _ in range(2):
             await disk.cut_power()
             path.read_bytes()
             path.with_name("pid").write_text("1")
+    warnings = texts(warnings, "hint", "gap in a fault")
     assert [found[: len(warning or found)] for found in warnings] == [warning] * bool(warning)
 
 
 async def test_only_the_unused_disks_are_named(tmp_path):
     need_disks()
     places, warnings = {node: tmp_path / f"n{node}" for node in (1, 2, 3)}, []
-    async with open_disks(
-        places, tmp_path / "log", "ext4", [], hints=[], unreached=warnings
-    ) as disks:
+    async with open_disks(places, tmp_path / "log", "ext4", warnings) as disks:
         (places[2] / "file").write_text("data")
         await disks[2].aim([])
+    warnings = texts(warnings, "gap in a fault")
     assert [warning.partition(" wrote no data")[0] for warning in warnings] == ["n1, n3"]

@@ -139,11 +139,11 @@ async def test_a_transient_read_error_is_not_used_up_by_the_kernels_reading_ahea
 
 async def test_an_unsupported_feature_fails_and_is_named(tmp_path):
     file, notes = tmp_path / "n1" / "file", []
-    async with open_disks({1: file.parent}, tmp_path / "log", notes=notes):
+    async with open_disks({1: file.parent}, tmp_path / "log", findings=notes):
         file.write_text("data")
         with fails_with(errno.EOPNOTSUPP):
             os.setxattr(file, "user.colour", b"red")
-    (note,) = notes
+    (note,) = (each.text for each in notes if each.kind == "remark")
     assert "does not support extended attributes" in note
 
 

@@ -114,7 +114,7 @@ def test_other_limits_need_no_new_run(gong, monkeypatch, tmp_path):
     ("damage", "message"),
     [
         (lambda text: text[:100], "truncated"),
-        (lambda text: text.replace('"observations": 1', '"observations": 2'), "its format is 2"),
+        (lambda text: text.replace('"observations": 2', '"observations": 3'), "its format is 3"),
         (lambda text: text.replace('"healing"', '"other"'), "the field healing is missing"),
         (lambda text: text.replace('"stuck": null', '"stuck": 3'), "at `$.healing.stuck`"),
         (lambda text: text.replace('"missed": {}', '"missed": {"a": 1}'), "at `$.faults.missed"),
@@ -173,6 +173,16 @@ def test_the_file_has_no_secret_but_the_first_judge_sees_the_real_text(tmp_path)
     assert judged.healing.probed.writes == [request]
     assert SECRET not in directory.observations.read_text()
     assert observations.read(directory).healing.unserved[0].state == "broken"
+
+
+def test_the_remarks_of_the_first_format_become_findings(gong, monkeypatch):
+    path = Path(perform(monkeypatch)["run"], "observations.json")
+    remarks = {"problem": None, "earlier_crashes": ["n1 crashed"], "notes": ["A cut lost 3 bytes."]}
+    old = json.loads(path.read_text()) | {"observations": 1, "remarks": remarks}
+    path.write_text(json.dumps(old))
+    result = json.loads(gong("judge", path.parent, "--json").out)
+    assert (result["outcome"], result["reason"]) == ("undecided", "n1 crashed")
+    assert "A cut lost 3 bytes." in result["notes"]
 
 
 def test_every_field_of_the_observations_can_be_decoded():

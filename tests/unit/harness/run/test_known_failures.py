@@ -6,6 +6,7 @@ from itertools import count
 import pytest
 
 import gong
+from gong.findings import Finding, Kind, Level
 from gong.harness.cli.run_options import given_by
 from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.report.figures import read_verdict
@@ -188,7 +189,7 @@ def test_a_known_violation_does_not_hide_that_the_invariants_are_undecided(tmp_p
 
 
 def test_a_doubt_is_accepted_by_the_name_that_its_result_prints(tmp_path):
-    seen = {"earlier_crashes": ["in a separate run of the set-up: n1 crashed"]}
+    seen = {"findings": [Finding(Level.SUSPECT, "n1 crashed in the set-up", kind=Kind.CRASH)]}
     result = judged(tmp_path, FINE, "stuck", **seen)
     assert (result.outcome, result.verdict) == ("undecided", "linearizable")
     assert "--known-failure crash" in summary(result)
