@@ -47,8 +47,9 @@ def without_result(case: Case, history: History, verdict: Linearizable | Valid) 
         if traits_of(model).is_transactional:
             return _without_flow(history, model)
         # Only a user's `decide` knows what its results are.
-        is_asked = is_built_in(model) and isinstance(verdict, Valid) and not is_short
-        return _without_change(history, model, verdict) if is_asked else None
+        if is_short or not is_built_in(model) or not isinstance(verdict, Valid):
+            return None
+        return _without_change(history, model, verdict)
     if traits_of(model).is_lock:
         return None
     if is_short:
@@ -146,6 +147,8 @@ def _has_seen_rows(history: History, verdict: Valid) -> bool:
         match row.f, row.output if row.outcome is Outcome.OK else None:
             case ("txn", [*_]) | ("delete" | "delete-range", [_, [_, *_]]):
                 return True
+            case _:
+                pass
     return False
 
 

@@ -6,13 +6,14 @@ clients may `acquire` at once. Only a check shows whether a reading fits.
 
 import re
 from collections import Counter
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import Final
 
 from msgspec import structs
 
 from gong.checker.answers import is_number
+from gong.checker.input.reading import Reading
 from gong.checker.model import Model
 from gong.checker.models.collection import Collection
 from gong.checker.models.fifo_queue import FifoQueue
@@ -20,6 +21,8 @@ from gong.checker.models.names import INSERTS, REMOVALS
 from gong.checker.models.priority_queue import PriorityQueue
 from gong.checker.models.similar import MaxHeap, MinHeap, Queue, Semaphore
 from gong.checker.values import Value, token
+from gong.checker.verdict import Linearizable, Verdict
+from gong.findings import Kind
 from gong.history import History, Outcome
 from gong.history.formats.jepsen_store import RecordedTest
 
@@ -33,33 +36,33 @@ _SPARE_PERMITS_MAX: Final = 2
 _SEQUENTIAL: Final = re.compile(r"\bseq(uential(ly)?)?\b", re.IGNORECASE)
 
 
-class Reading(NamedTuple):
-    """Another model or guarantee."""
-
-    noun: str
-    history: History
-    model: Model
-    """A history and a model with the verdict of this reading."""
-    flags: dict[str, str]
-    """The options of `gong check` that ask for it."""
+_Command = Callable[[Mapping[str, str]], str]
+"""Returns the command that has these options of `gong check`."""
 
 
-def other_readings(history: History, model: Model, test: RecordedTest) -> Iterator[Reading]:
+def other_readings(
+    history: History, model: Model, test: RecordedTest, command: _Command
+) -> Iterator[Reading]:
     """Yield the other objects that have the operations of this interpreted history."""
     if test.checkers:  # the test's own checker shows what it expected
         return
     for kind in _COLLECTIONS.get(model.name, ()):
         built_in = FifoQueue() if kind is Queue else PriorityQueue()
         translated = _translated(history, built_in, is_negated=kind is MinHeap)
-        yield Reading(f"a {kind.name}", translated, built_in, {"--model": _name_of(kind)})
+        if _fits(translated, built_in):
+            text = _advice(f"a {kind.name}", command({"--model": _name_of(kind)}))
+            yield Reading(Kind.INFERRED_MODEL, translated, built_in, text, kind.name)
     if model.name == "mutex" and (holders := _most_holders(history)) > 1:
         for permits in range(holders, holders + _SPARE_PERMITS_MAX + 1):
             flags = {"--model": _name_of(Semaphore), "--initial": str(permits)}
-            noun = f"a semaphore with {permits} permits"
-            yield Reading(noun, history, Semaphore().with_initial(permits), flags)
+            text = _advice(f"a semaphore with {permits} permits", command(flags))
+            semaphore = Semaphore().with_initial(permits)
+            yield Reading(Kind.INFERRED_MODEL, history, semaphore, text, semaphore.name)
 
 
-def weaker_readings(history: History, model: Model, test: RecordedTest) -> Iterator[Reading]:
+def weaker_readings(
+    history: History, model: Model, test: RecordedTest, command: _Command
+) -> Iterator[Reading]:
     """Yield sequential consistency if the run mentions it.
 
     Most stale reads are sequentially consistent, so the operations alone are no reason for a doubt.
@@ -67,7 +70,24 @@ def weaker_readings(history: History, model: Model, test: RecordedTest) -> Itera
     words = " ".join((test.workload or "", *test.levels)).replace("_", " ")
     if not test.checkers and "sequential" in model.guarantees and _SEQUENTIAL.search(words):
         noun = f"a sequentially consistent {model.name}"
-        yield Reading(noun, history, model, {"--consistency": "sequential"})
+        text = _advice(noun, command({"--consistency": "sequential"}))
+        yield Reading(
+            Kind.INFERRED_MODEL, history, model, text, consistency="sequential", keeps_facts=False
+        )
+
+
+def _advice(noun: str, command: str) -> Callable[[Verdict], str]:
+    def text(verdict: Verdict) -> str:
+        which = "fits" if isinstance(verdict, Linearizable) else "gong could not quickly rule out"
+        return f"for {noun}, which {which}, run `{command}`"
+
+    return text
+
+
+def _fits(history: History, model: Model) -> bool:
+    """Whether the model takes the items. A heap holds only what it can compare."""
+    tried = (o for o in history.operations if o.outcome is not Outcome.FAILED)
+    return not any(o.f in model.operations and model.problem(model.action(o)) for o in tried)
 
 
 def _translated(history: History, model: Collection, *, is_negated: bool) -> History:

@@ -149,7 +149,8 @@ class RestOfHistory:
             header=self.history.header,
         )
         if not any(each.outcome is Outcome.OK for each in part):
-            return Undecided("no operation succeeded", lacks_operations=True), history
+            reason = "no operation succeeded"
+            return Undecided(reason, lacks_operations=True, doubt=Kind.NO_RESULT), history
         return self.check(history, guarantee), history
 
     def _examine(self, part: list[Operation], guarantee: str) -> Iterator[Finding]:

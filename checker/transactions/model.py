@@ -25,6 +25,7 @@ from gong.checker.transactions.results import isolation_of
 from gong.checker.transactions.survey import Survey
 from gong.checker.values import Value, value_of
 from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
+from gong.findings import Kind
 from gong.history import History
 
 
@@ -76,7 +77,8 @@ class TransactionModel(GuaranteeModel):
             engines={"reference" if isinstance(analysis, ReferenceAnalysis) else "native": keys},
         )
         if not ok:
-            return Undecided(why_untested("transaction"), statistics, lacks_operations=True)
+            reason = why_untested("transaction")
+            return Undecided(reason, statistics, lacks_operations=True, doubt=Kind.NO_RESULT)
         survey = Survey(analysis, claim.levels, has_real_time=history.has_invocations)
         if self.name == LIST_APPEND:
             analyse = partial(self.analyse, engine=engine)
@@ -98,7 +100,7 @@ class TransactionModel(GuaranteeModel):
         else:
             unknown = next(survey.unknown[one] for one in claim.levels if not survey.holds(one))
             reason = f"no anomaly found; {unknown}" + (f" ({survey.limit})" if survey.limit else "")
-        return Undecided(reason, statistics, findings)
+        return Undecided(reason, statistics, findings, doubt=Kind.NOT_CHECKED)
 
 
 def _reject_real_time(claim: IsolationClaim) -> None:

@@ -2,6 +2,8 @@
 
 import shlex
 from collections.abc import Callable, Mapping
+from functools import partial
+from itertools import groupby
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -18,10 +20,12 @@ from gong.checker import (
     Verdict,
 )
 from gong.checker.budget import WORK_PER_S, Meter
-from gong.checker.formal import check
+from gong.checker.formal import case_of, check
 from gong.checker.inference.initial import EarlyValue, early_value, first_values, is_about_beginning
 from gong.checker.input.beginning import place_of
 from gong.checker.input.interpretation import interpreted
+from gong.checker.stages.case import Case
+from gong.checker.stages.readings import doubt_from
 from gong.checker.values import token
 from gong.harness.cli.inferred import as_arguments
 from gong.harness.cli.models import Specification, initial_value
@@ -56,10 +60,16 @@ def review(
 ) -> Review:
     """Look for another initial value and, if the model was inferred, for other doubts."""
 
+    def budget() -> Budget:
+        return meter.allowing(_RECHECK_WORK, is_excerpt=False).as_budget()
+
     def recheck(judged: History, model: Model, **changes: Any) -> Verdict:  # noqa: ANN401 - as above
-        budget: Budget = meter.allowing(_RECHECK_WORK, is_excerpt=False).as_budget()
         arguments = {"shrink": False, "consistency": specified.consistency, **options, **changes}
-        return check(judged, model, budget=budget, **arguments)
+        return check(judged, model, budget=budget(), **arguments)
+
+    def new_case() -> Case:
+        model, consistency = specified.model, specified.consistency
+        return case_of(history, model, budget=budget(), consistency=consistency, **options)
 
     def check_from(value: object) -> object:
         return recheck(history, specified.model, initial=value)
@@ -94,7 +104,7 @@ def review(
         model = specified.model.with_initial(initial_value(str(found.initial)))
         specified = specified._replace(model=model, initial=found.initial)
     if not inference.is_recorded and found.doubt is None:
-        reasons = doubt, _doubt_about_reading(judged, specified, recheck)
+        reasons = doubt, _doubt_about_reading(verdict, judged, specified, new_case)
         doubt = ". Besides, ".join(filter(None, reasons)) or None
     if specified.is_guarantee_default:
         remaining = found.corrected if isinstance(found.corrected, Invalid) else verdict
@@ -143,33 +153,25 @@ def _from_beginning(
 
 
 def _doubt_about_reading(
-    history: History, specified: Specification, recheck: Callable[..., Verdict]
+    verdict: Verdict, history: History, specified: Specification, new_case: Callable[[], Case]
 ) -> str | None:
     """Return the commands for the other readings that fit the whole history, or None."""
     from gong.checker.inference import readings  # noqa: PLC0415 - it imports more models
 
     assert specified.inference is not None
     model, test = specified.model, specified.inference.test
-    others = [*readings.other_readings(history, model, test)] if specified.initial is None else []
+    arguments = history, model, test, partial(_command, specified)
+    others = [*readings.other_readings(*arguments)] if specified.initial is None else []
     if specified.is_guarantee_default:
-        others += readings.weaker_readings(history, model, test)
-    choices: dict[str, str] = {}
-    for noun, judged, other, flags in others:
-        if (name := flags.get("--model", "")) in choices:  # the fewest permits are enough
-            continue
-        consistency = flags.get("--consistency", specified.consistency)
-        try:
-            found = recheck(judged, other, consistency=consistency)
-        except CheckerError:  # a heap cannot hold these items, for example
-            continue
-        if isinstance(found, Linearizable | Undecided):
-            which = "fits" if isinstance(found, Linearizable) else "gong could not quickly rule out"
-            choices[name] = f"for {noun}, which {which}, run `{_command(specified, flags)}`"
+        others += readings.weaker_readings(*arguments)
+    alike = groupby(others, key=lambda each: each.subject)  # the fewest permits are enough
+    doubts = (doubt_from(group, verdict, new_case()) for _, group in alike)
+    choices = [doubt.text for doubt in doubts if doubt]
     if not choices:
         return None
     return (
         f"the history is not {specified.consistency} under the model {model.name}, but it does not "
-        f"say what its system promises: {'; '.join(choices.values())}; for the model {model.name}, "
+        f"say what its system promises: {'; '.join(choices)}; for the model {model.name}, "
         f"run `{_command(specified, {})}`"
     )
 

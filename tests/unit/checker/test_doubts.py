@@ -1,5 +1,6 @@
 """Each doubt has a history that raises it, and a similar one that passes."""
 
+import ast
 import io
 import json
 from itertools import count
@@ -232,3 +233,17 @@ def test_an_exception_that_no_order_explains_is_not_accepted_as_a_limit():
     assert (verdict.outcome, verdict.doubt) == ("undecided", "unexplained exception")
     assert "raised BusyError from put" in verdict.reason
     assert gong.check(recording, model, known_failure="unexplained exception")
+
+
+@pytest.mark.slow
+def test_gong_names_the_kind_of_each_undecided_verdict(request):
+    """Only a user's model may rely on the default, with which a suspected violation is "not checked"."""
+    root, unnamed = request.config.rootpath, []
+    for file in (each for part in ("checker", "harness") for each in (root / part).rglob("*.py")):
+        text = file.read_text()
+        for node in ast.walk(ast.parse(text)) if "Undecided" in text else ():
+            match node:
+                case ast.Call(ast.Name("Undecided" | "Unconfirmed"), _, keywords):
+                    if all(each.arg != "doubt" for each in keywords):
+                        unnamed.append(f"{file.relative_to(root)}:{node.lineno}")
+    assert unnamed == []
