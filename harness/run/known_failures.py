@@ -13,6 +13,7 @@ from math import inf
 
 from msgspec.structs import replace
 
+from gong.bugs import has_bugs
 from gong.checker import Invalid, NotLinearizable
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.input.suspect_answers import placeholders_as_values
@@ -69,6 +70,8 @@ class KnownFailures:
             if not self._accepts_all(rest):
                 return False
             account = rest.account
+        if has_bugs():  # the step that has raised might have named a worse anomaly
+            return False
         self.accepted.append(known)
         self.account = account
         return True

@@ -9,6 +9,7 @@ run fails for another reason than a violation, the verdict is still that of the 
 import dataclasses
 import shlex
 import time
+from collections.abc import Generator, Iterator, Sequence
 from dataclasses import asdict
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -16,12 +17,13 @@ from tempfile import TemporaryDirectory
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from gong.bugs import Bug, noting_bugs, surviving
 from gong.checker import Invalid, NotLinearizable, Valid, Verdict
 from gong.checker.follow_up.other_keys import with_violated_keys
 from gong.checker.guarantees.tally import Tally
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.built_in import is_built_in
-from gong.conclusion import Conclusion
+from gong.conclusion import Conclusion, conclude
 from gong.findings import Finding, Kind, Level
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
@@ -43,7 +45,7 @@ from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect
 from gong.harness.run.checks.evidence import evidence_of
 from gong.harness.run.checks.failovers import with_elections
-from gong.harness.run.checks.findings import EndedRun
+from gong.harness.run.checks.findings import Checked, EndedRun
 from gong.harness.run.checks.history import budget_of, check_run, model_used
 from gong.harness.run.checks.invariants import Routine, SurplusExample
 from gong.harness.run.checks.judged import check_judged
@@ -57,6 +59,7 @@ from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored import observations
 from gong.harness.run.stored.changes import as_shrunk, is_shrunk
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.internal_errors import findings_on, store_tracebacks, with_notes_on
 from gong.harness.run.stored.replay import has_failed, why_no_fix
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.timeline.client_errors import TRACEBACKS_FILE, error_groups, write_tracebacks
@@ -80,17 +83,18 @@ def judge(
 
     A caller may pass the history that it has stored, and the model's verdict on it.
     """
-    observed = observations.store(directory, _with_setting(observed, run), run.secrets)
-    history = load(directory.history) if history is None else history
-    ended, result = _judge(run, directory, observed, history, by_model, scratch=directory.path)
-    if result.tracebacks:
-        write_tracebacks(Path(result.tracebacks), result.errors, observed.ends.tracebacks)
-    if (model := model_used(run.test.own_workload, history)) is not None:
-        judged, has_secrets = result.as_json(), bool(run.secrets.spellings)
-        linearization.store(
-            directory.path, history, model, judged, ended.verdict, has_secrets=has_secrets
+
+    def results(bugs: Sequence[Bug]) -> Iterator[RunResult]:
+        stored = observations.store(directory, _with_setting(observed, run), run.secrets)
+        whole = load(directory.history) if history is None else history
+        ended, result = yield from _results(
+            run, directory, stored, whole, by_model, scratch=directory.path, bugs=bugs
         )
-    run.system.write_files(ended, result)
+        _write_files(run, ended, result)
+
+    with noting_bugs() as bugs:
+        result = _last_of(results(bugs), run, directory, bugs)
+    store_tracebacks(directory.path, bugs, run.secrets)
     return result
 
 
@@ -98,9 +102,33 @@ def judge_again(
     run: PreparedRun, directory: RunDirectory, observed: Observed, history: History
 ) -> RunResult:
     """Check a stored run, and change none of its files."""
-    with TemporaryDirectory() as scratch:
-        Path(scratch, "logs").mkdir()
-        return _judge(run, directory, observed, history, None, scratch=Path(scratch))[1]
+    with TemporaryDirectory() as folder, noting_bugs() as bugs:
+        (scratch := Path(folder)).joinpath("logs").mkdir()
+        results = _results(run, directory, observed, history, None, scratch=scratch, bugs=bugs)
+        return _last_of(results, run, directory, bugs)
+
+
+def _last_of(
+    results: Iterator[RunResult], run: PreparedRun, directory: RunDirectory, bugs: Sequence[Bug]
+) -> RunResult:
+    """Return the most complete result. If a bug has come before the first, the run is undecided."""
+    reached: list[RunResult] = []
+    with surviving("finish judging the run"):
+        for each in results:
+            reached[:] = [each]
+    result = reached[0] if reached else RunResult.of_finding(findings_on(bugs)[-1])
+    replay = _replay_command(run, directory)
+    return replace(with_notes_on(result, bugs), run=str(directory.path), replay=replay)
+
+
+def _write_files(run: PreparedRun, ended: EndedRun, result: RunResult) -> None:
+    history, path = ended.history, ended.directory.path
+    if result.tracebacks:
+        write_tracebacks(Path(result.tracebacks), result.errors, ended.observed.ends.tracebacks)
+    if (model := model_used(run.test.own_workload, history)) is not None:
+        judged, has_secrets = result.as_json(), bool(run.secrets.spellings)
+        linearization.store(path, history, model, judged, ended.verdict, has_secrets=has_secrets)
+    run.system.write_files(ended, result)
 
 
 def _with_setting(observed: Observed, run: PreparedRun) -> Observed:
@@ -123,7 +151,7 @@ def _with_setting(observed: Observed, run: PreparedRun) -> Observed:
     return dataclasses.replace(observed, setting=setting, faults=faults)
 
 
-def _judge(
+def _results(
     run: PreparedRun,
     directory: RunDirectory,
     observed: Observed,
@@ -131,60 +159,95 @@ def _judge(
     by_model: Verdict | None,
     *,
     scratch: Path,
-) -> tuple[EndedRun, RunResult]:
-    """Apply the checks. Only an invariant that reports an assertion writes a file, in `scratch`."""
+    bugs: Sequence[Bug],
+) -> Generator[RunResult, None, tuple[EndedRun, RunResult]]:
+    """Yield ever more complete results, so that a bug in a later step loses no failure.
+
+    Only an invariant that reports an assertion writes a file, in `scratch`.
+    """
     began, setting = time.monotonic(), observed.setting
-    ended = _ended_run(run, directory, observed, history, by_model, scratch=scratch)
-    verdict, options, skipped = ended.verdict, run.options, observed.faults.skipped
+    options = as_shrunk(run.options, directory)
+    with reporting_assertions(output_file(scratch / "logs" / "invariants.log", 0)):
+        limit_s = options.check_time_limit_s or setting.check_s
+        limited = dataclasses.replace(options, check_time_limit_s=limit_s)
+        verdict, checked = check_run(run.test, limited, history, observed, by_model)
+    if isinstance(verdict, NotLinearizable | Invalid):
+        kind = Kind.BROKEN_INVARIANT if checked.has_broken_invariant else Kind.VIOLATION
+        alone = _result_of(conclude([Finding(Level.VIOLATION, kind=kind)]), verdict)
+        yield replace(alone, consistency=checked.guarantee, virtual_time=setting.virtual_time)
+    ended = _ended_run(run, directory, observed, history, (verdict, checked), scratch=scratch)
+    yield (result := _concluded(run, ended, bugs))
+    result = _with_details(_with_figures(result, ended), run, ended)
+    yield (result := replace(result, checking_s=round(time.monotonic() - began, 3)))
+    if setting.original and setting.has_original_failed:
+        answer = why_no_fix(result)
+        yield (result := replace(result, answer=answer, next=answer and to_check(setting.original)))
+    if result.outcome == "failed":
+        yield (result := _with_cause(result, ended))
+        yield (result := _with_violated_keys(result, ended))
+    if result.outcome != "passed":
+        yield (result := _with_leads(result, ended))
+    yield (result := run.system.complete(ended, result))
+    return ended, result
+
+
+def _concluded(run: PreparedRun, ended: EndedRun, bugs: Sequence[Bug]) -> RunResult:
+    """Apply the checks. If one raises, the others may still find a failure, but nothing passes."""
+    verdict, observed = ended.verdict, ended.observed
     known = KnownFailures(ended, run.system.known_doubts)
     # Some checks leave a run with a violation alone, but an accepted one must not hide what they find.
     rest = dataclasses.replace(ended, verdict=Valid(ended.checked.guarantee, Tally()))
     checked = rest if known.accept_violation() else ended
-    found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(checked)]
-    if run.system.images:
-        from gong.harness.containers.checks import check_images  # noqa: PLC0415 - few runs need it
+    found: list[Finding | Row] = []
+    for check in (*CHECKS, *run.system.checks):
+        with surviving("apply a check to the run"):
+            found += check(checked)
+    with surviving("find out what the run has tested"):
+        if run.system.images:
+            from gong.harness.containers.checks import check_images  # noqa: PLC0415 - few runs need it
 
-        found += check_images(run.system.images, is_replay=setting.original is not None)
-    found += check_judged(history, verdict, known.account)
-    found += [*evidence_of(ended, found), *run.system.evidence(ended)]
+            is_replay = observed.setting.original is not None
+            found += check_images(run.system.images, is_replay=is_replay)
+        found += check_judged(ended.history, verdict, known.account)
+        found += [*evidence_of(ended, found), *run.system.evidence(ended)]
+    found += findings_on(bugs)
     rows = [each for each in found if isinstance(each, Row)]
     checks = states_of(rows, Due.CHECK)
     if ended.is_in_search:
         found, rows = _left_to_the_search(found, known)
     conclusion = known.conclusion(_quoting(each, observed) for each in findings_of(found))
-    errors = error_groups(history.operations)
-    has_tracebacks = any(each.pattern in observed.ends.tracebacks for each in errors)
     result = replace(
-        _with_figures(_result_of(conclusion, verdict), ended),
+        _result_of(conclusion, verdict),
         consistency=ended.checked.guarantee,
         checks=checks,
         rows=rows,
-        run=str(directory.path),
-        tested=run.system.describe(options),
+        run=str(ended.directory.path),
+        replay=_replay_command(run, ended.directory),
         known_failures=known.accepted,
-        reused=setting.reused,
-        cached=setting.cached,
+        virtual_time=observed.setting.virtual_time,
+    )
+    is_accepted = result.outcome != "failed" and checked is rest
+    return _with_violation(result, verdict) if is_accepted else result
+
+
+def _with_details(result: RunResult, run: PreparedRun, ended: EndedRun) -> RunResult:
+    """Add what was tested, what was left out, and the errors of the clients."""
+    options, observed, path = run.options, ended.observed, ended.directory.path
+    skipped, errors = observed.faults.skipped, error_groups(ended.history.operations)
+    has_tracebacks = any(each.pattern in observed.ends.tracebacks for each in errors)
+    return replace(
+        result,
+        tested=run.system.describe(options),
+        reused=observed.setting.reused,
+        cached=observed.setting.cached,
         program=observed.start.program or None,
         images=dict(options.image_ids),
         faults_skipped={kind: advised(why, ended.more_time) for kind, why in skipped.items()},
         faults_postponed=[kind for kind, why in skipped.items() if why.needs_time],
         fail_fast=_fail_fast(ended) if options.fail_fast else None,
-        virtual_time=setting.virtual_time,
         errors=errors,
-        tracebacks=str(directory.path / TRACEBACKS_FILE) if has_tracebacks else None,
-        checking_s=round(time.monotonic() - began, 3),
-        replay=_replay_command(directory, is_named=options.test != UNNAMED),
+        tracebacks=str(path / TRACEBACKS_FILE) if has_tracebacks else None,
     )
-    if setting.original and setting.has_original_failed:
-        answer = why_no_fix(result)
-        result = replace(result, answer=answer, next=answer and to_check(setting.original))
-    if result.outcome != "failed" and checked is rest:
-        result = _with_violation(result, verdict)
-    if result.outcome == "failed":
-        result = _with_violated_keys(_with_cause(result, ended), ended)
-    if result.outcome != "passed":
-        result = _with_leads(result, ended)
-    return ended, run.system.complete(ended, result)
 
 
 def _left_to_the_search(
@@ -212,17 +275,13 @@ def _ended_run(
     directory: RunDirectory,
     observed: Observed,
     history: History,
-    by_model: Verdict | None,
+    of_history: tuple[Verdict, Checked],
     *,
     scratch: Path,
 ) -> EndedRun:
-    """Check the history, and collect everything that the other checks read."""
-    options = as_shrunk(run.options, directory)
+    """Collect everything that the other checks read."""
+    options, (verdict, checked) = as_shrunk(run.options, directory), of_history
     setting, workload = observed.setting, run.test.own_workload
-    with reporting_assertions(output_file(scratch / "logs" / "invariants.log", 0)):
-        limit_s = options.check_time_limit_s or setting.check_s
-        limited = dataclasses.replace(options, check_time_limit_s=limit_s)
-        verdict, checked = check_run(run.test, limited, history, observed, by_model)
     folders = dict.fromkeys((directory.path, scratch))
     timeline = Timeline(history, model=workload and workload.model)
     figures = Figures(
@@ -249,9 +308,9 @@ def _ended_run(
     )
 
 
-def _replay_command(directory: RunDirectory, *, is_named: bool) -> str:
+def _replay_command(run: PreparedRun, directory: RunDirectory) -> str:
     """Return what repeats a run. Only Python can pass a test that has no name."""
-    if is_named:
+    if run.options.test != UNNAMED:
         return shlex.join(["gong", "replay", str(directory.path)])
     return f"gong.run(test, replay={str(directory.path)!r})"
 

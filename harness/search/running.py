@@ -15,11 +15,13 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.bugs import noting_bugs, surviving
 from gong.conclusion import declaration_for
 from gong.findings import Finding, Kind
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import InputError, WorkLost, as_input_error
+from gong.harness.files.full_disk import full_disk_error
 from gong.harness.files.scratch import scratch_directory
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.groups import OF_THREADS
@@ -95,10 +97,12 @@ class Search:
         """Return the result. Call this outside Trio. `show` displays the tally until cancelled."""
         with recording(self.record, self.out, self.trial, self.tally) as self.recorder:
             self.tally.first_seed = self.recorder.record.latest.first_seed
-            result = self.recorder.conclude(self._search(show))
+            result = self._search(show)
+            with surviving("record the search"):
+                result = self.recorder.conclude(result)
         if result.run is not None:
             RunDirectory(Path(result.run)).write_result(result)
-            write_run_report(Path(result.run))
+            _write_report(result.run)
         return result
 
     def _search(self, show: Callable[[], Awaitable[None]]) -> RunResult:
@@ -106,15 +110,17 @@ class Search:
         with ExitStack() as scratch:
             with as_input_error(OSError, where="--out"):
                 folder = tally.folder = scratch.enter_context(scratch_directory(out))
-            try:
-                trio.run(self._try_seeds, folder, show)
-            except WorkLost as why:
-                tally.problem = str(why)
+            with noting_bugs() as bugs, surviving("finish the search", unless=full_disk_error):
+                try:
+                    trio.run(self._try_seeds, folder, show)
+                except WorkLost as why:
+                    tally.problem = str(why)
+            tally.problem = tally.problem or next((each.text for each in bugs), None)
             lacks_time = not (tally.problem or tally.runs)
             tally.problem = tally.problem or self._why_too_short()
             for failure in reversed(tally.failures[1:]):
                 failure.result = self._move(failure.result, folder)
-                write_run_report(Path(str(failure.result.run)))
+                _write_report(failure.result.run)
             deciding = tally.deciding_run()
             if deciding is not None and deciding.run is not None:
                 deciding = self._move(deciding, folder)  # it comes last, and so becomes `latest`
@@ -123,7 +129,7 @@ class Search:
             places: dict[str | None, str] = {}
             for example in tally.examples() if deciding is None else ():
                 places[example.run] = str(self._move(example, folder, is_latest=False).run)
-                write_run_report(Path(places[example.run]))
+                _write_report(places[example.run])
         gaps = [*tally.gaps(places)] if deciding is None else []
         result = self._concluded(tally.result(deciding, places), gaps)
         if self.command_line is None:
@@ -131,8 +137,10 @@ class Search:
         lacks_time |= not tally.problem and any(
             each.is_required and each.needs_run for each in self.trial.retries
         )
-        following = self.command_line.after(result, tally, self.checked, lacks_time=lacks_time)
-        return replace(result, next=following)
+        with surviving("suggest the next command"):
+            following = self.command_line.after(result, tally, self.checked, lacks_time=lacks_time)
+            return replace(result, next=following)
+        return result  # type: ignore[unreachable]
 
     async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
         tally = self.tally
@@ -471,3 +479,8 @@ class Search:
             run=str(result.run),
             file=None if file is None else str(file),
         )
+
+
+def _write_report(run: str | None) -> None:
+    with surviving("write the report"):
+        write_run_report(Path(str(run)))

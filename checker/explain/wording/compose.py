@@ -3,8 +3,9 @@
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from gong.checker.explain.explanation import Explanation
+from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.findings import ACROSS_KEYS, WHOLE, Finding, Mention, Scope, mentions_in
+from gong.checker.explain.optional import optional
 from gong.checker.explain.wording import (  # noqa: F401 - each registers its findings with `words_for`
     collections,
     counters,
@@ -30,12 +31,21 @@ def explanation_of(
 
     The operations in `context` are listed too, although the finding does not mention them.
     """
+    on_key = "" if key is None else f" on key {show(key)}"
+    with optional("explain the verdict"):  # the engines call this before they return their verdict
+        return _in_words(finding, on_key, scope, context)
+    headline = f"No valid order{on_key}: a bug in gong has prevented the explanation."  # type: ignore[unreachable]
+    return Explanation(anomaly=Anomaly.NO_VALID_ORDER, headline=headline)
+
+
+def _in_words(
+    finding: Finding, on_key: str, scope: Scope, context: Iterable[Mention]
+) -> Explanation:
     listed = [*mentions_in(finding), *mentions_in(scope), *context]
     culprit: Mention | None = getattr(finding, "culprit", None)
     index = None if culprit is None else culprit.operation.index
     timeline = Timeline(listed, scope, shows_keys=isinstance(finding, ACROSS_KEYS), culprit=index)
     anomaly, summary, reason = words_for(finding, timeline)
-    on_key = "" if key is None else f" on key {show(key)}"
     return Explanation(
         anomaly=anomaly,
         headline=f"{anomaly.capitalize()}{on_key}: {summary}.",

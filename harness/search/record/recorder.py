@@ -14,6 +14,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.bugs import surviving
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.files.scratch import used_alone
 from gong.harness.formatting.secret_values import Secrets
@@ -198,7 +199,10 @@ class Recorder:
         try:
             with written_whole(self._folder / RECORD_FILE) as file:
                 file.write(msgspec.json.encode(self.record) + b"\n")
-            with written_whole(self._folder / PAGE_FILE) as file:
+            with (
+                surviving("write the page of the search", lambda why: isinstance(why, OSError)),
+                written_whole(self._folder / PAGE_FILE) as file,
+            ):
                 file.write(render_record(self.record, self._folder).encode())
         except OSError as error:
             return f"cannot write the record of the search in {self._folder}: {error.strerror}"

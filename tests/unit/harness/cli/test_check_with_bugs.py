@@ -12,6 +12,7 @@ from tests.support.command_line import caller
 pytestmark = pytest.mark.medium
 
 OF_CHECK = [
+    "gong.checker.explain.wording.compose.words_for",
     "gong.checker.stages.explanation._with_smaller_core",
     "gong.checker.stages.explanation._with_origin",
     "gong.checker.stages.doubts.of_class",

@@ -72,10 +72,13 @@ def test_the_summary_names_the_run_and_not_the_link(gong, monkeypatch):
 
 
 def test_nothing_is_lost_if_gong_dies_while_it_judges(gong, monkeypatch):
-    def die(*_):
-        raise MemoryError
+    class Killed(BaseException):
+        pass
 
-    with monkeypatch.context() as patch, pytest.raises(MemoryError):  # noqa: PT012
+    def die(*_):
+        raise Killed
+
+    with monkeypatch.context() as patch, pytest.raises(Killed):  # noqa: PT012
         patch.setattr(verdicts, "check_run", die)
         perform(patch, observed=observed_with(stuck="n2 is silent"))
     assert not Path("runs/latest/result.json").exists()
