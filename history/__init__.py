@@ -27,7 +27,7 @@ if TYPE_CHECKING:
         Outcome as Outcome,
     )
     from gong.history.pairing import Paired as Paired, Pairing as Pairing, pair as pair
-    from gong.history.recording.log import Call as Call
+    from gong.history.recording.mapping import Call as Call
     from gong.history.recording.objects import (
         Recording as Recording,
         record as record,
@@ -45,7 +45,7 @@ else:
             "formats": "FORMAT_NAMES load",
             "history": "History",
             "rich_values": "Instance",
-            "recording.log": "Call",
+            "recording.mapping": "Call",
             "recording.objects": "Recording record tickets",
             "operation": "MISMATCH Operation Outcome",
             "pairing": "Paired Pairing pair",

@@ -2,7 +2,7 @@
 
 An operation's `value` and `output` are plain data, which any model can read. They do not show the names
 and types of the arguments, or the class of an exception. Only a model that is an ordinary class reads
-those, so they do not change the meaning of a history for any other model.
+those. The other fields say what was left out to make a call fit a built-in operation.
 """
 
 from typing import Any, Final, Literal
@@ -26,8 +26,12 @@ has digests of the attributes before the first call, and `unseen_changes` lists 
 FORWARDED: Final = "forwarded"
 """The header field that lists the methods and properties which were used without being recorded."""
 
+UNRECORDED: Final = "unrecorded"
+"""The header field that lists the first calls that were not recorded, and may have changed the object. Each is an
+`unrecorded.Note`."""
+
 UNCHECKED: Final = "unchecked"
-"""The header field that lists those of them which a test has evidently meant to be checked."""
+"""The header field that lists the forwarded methods which a test has evidently meant to be checked."""
 
 LACKS_WORKER: Final = "lacks_worker"
 """The header field that says where a worker process has created a recording of its own."""
@@ -49,12 +53,16 @@ Argument = tuple[str | None, Role, Any]
 
 
 class PythonCall(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """In a file, the invocation has the first three fields, and the response has the others."""
+    """In a file, the invocation has the fields up to `process`, and the response has the others."""
 
     arguments: tuple[Argument, ...] | None = None
     """In the order of the method's parameters. If this is None, `value` says all there is to know."""
     is_instance: bool = False
     """Whether the object is an instance of the class that is the model."""
+    is_bound: bool = False
+    """Whether `value` was made to fit a built-in operation, and so is not the list of the arguments."""
+    unclear: tuple[str, str] | None = None
+    """The arguments for which that operation has no place, and a mapping that declares them irrelevant."""
     process: int | str | None = None
     """The process that made the call, if the file has another one, as it must after an unknown outcome."""
     raised: str | None = None
@@ -65,27 +73,42 @@ class PythonCall(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether the result was or contained a set, which `output` shows as a list."""
     cas: Literal["null", "argument"] | None = None
     """What a method named `cas` returned, if `output` has true in its place."""
+    is_block: bool = False
+    """Whether a `with` statement made the call, so that `output` is true whatever the method returned."""
+    default: Any = None
+    """The encoded result, if it was the caller's default. `output` then has null, or the same stored value."""
+    objects: tuple[int | None, ...] | None = None
+    """For each of the `identities.objects_in` the result, its number if the recorded object has created it."""
+
+
+_NOTHING: Final = PythonCall()
 
 
 def joined(invoked: PythonCall | None, ended: PythonCall | None) -> PythonCall | None:
     """Combine the records of an invocation and its response."""
     if invoked is None or invoked.arguments is None:
         return ended
-    ended = ended or PythonCall()
-    return structs.replace(ended, arguments=invoked.arguments, is_instance=invoked.is_instance)
+    return _with_arguments(ended or _NOTHING, invoked)
+
+
+def _with_arguments(call: PythonCall, source: PythonCall) -> PythonCall:
+    return structs.replace(
+        call, arguments=source.arguments, is_instance=source.is_instance,
+        is_bound=source.is_bound, unclear=source.unclear,
+    )  # fmt: skip
 
 
 def of_response(call: PythonCall | None) -> PythonCall | None:
     """Return the part of a record that belongs to the response."""
-    ended = call and structs.replace(call, arguments=None, is_instance=False)
-    return None if ended == PythonCall() else ended
+    ended = call and _with_arguments(call, _NOTHING)
+    return None if ended == _NOTHING else ended
 
 
 def of_invocation(call: PythonCall | None, process: int | str | None) -> PythonCall | None:
     """Return the part of a record that belongs to the invocation."""
     if call is None or call.arguments is None:
         return None if process is None else PythonCall(process=process)
-    return PythonCall(arguments=call.arguments, is_instance=call.is_instance, process=process)
+    return _with_arguments(PythonCall(process=process), call)
 
 
 def is_interruption(error: BaseException) -> bool:

@@ -259,6 +259,8 @@ class Decoder:
 
 def for_file(call: PythonCall | None) -> PythonCall | None:
     """Return the record without the parts that only memory can hold."""
+    if call is not None and call.default is not None:
+        call = structs.replace(call, default=_storable(call.default))
     if call is None or call.arguments is None:
         return call
     arguments = tuple((name, role, _storable(value)) for name, role, value in call.arguments)

@@ -15,6 +15,7 @@ from gong.checker.input.scope import client_history
 from gong.checker.model import Model
 from gong.checker.models.built_in import is_built_in
 from gong.checker.stages.case import Case, HasOperations, well_formed
+from gong.checker.stages.doubts import of_identities, of_unrecorded_calls
 from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
 from gong.findings import Finding, Level
 from gong.history import History, Operation
@@ -57,6 +58,7 @@ def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) 
 def _invalidating(case: Case, verdict: Verdict) -> Iterator[Finding]:
     given = case.given
     yield from (doubt for doubt in recording.of_reader(given) if doubt.level is Level.MEANINGLESS)
+    yield from of_unrecorded_calls(case, verdict)
     if not isinstance(given, History) or not isinstance(verdict, NotLinearizable | Invalid):
         return
     if any(isinstance(each, OF_TORN_END) for each in given.warnings):
@@ -85,6 +87,7 @@ def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]
     yield from recording.of_reader(case.given)
     yield from (unsuccessful := [*coverage.without_success(history, model)])
     yield from recording.of_calls(case, history)
+    yield from of_unrecorded_calls(case, verdict)
     if not isinstance(verdict, Linearizable | Valid):
         return
     yield from readings.of_readings(case, history, verdict)
@@ -95,6 +98,7 @@ def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]
         from gong.checker.doubting import own_models
 
         yield from own_models.unchecked_results(history, model)
+        yield from of_identities(case, verdict)
         empty = own_models.rejects_nothing(verdict, history, case)
     if not unsuccessful:  # otherwise those are the cause, and one name accepts both
         yield from filter(None, [empty or coverage.without_result(case, history, verdict)])

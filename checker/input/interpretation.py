@@ -107,20 +107,23 @@ def interpreted(
 ) -> History | Sequence[Operation]:
     """The history with the model's names, and with certain observations as successful operations."""
     renamed = _renamed(history, Interpreter(model))
-    renamed = renamed if is_built_in(model) else _with_exceptions(renamed, model)
+    if not is_built_in(model) or traits_of(model).reads_take_argument:
+        renamed = _with_python_calls(renamed, model)
     return _without_swaps(renamed) if traits_of(model).has_swaps else renamed
 
 
-def _with_exceptions(
+def _with_python_calls(
     history: History | Sequence[Operation], model: Model
 ) -> History | Sequence[Operation]:
-    """Turn the exceptions that a class raises itself into results."""
+    """Restore what was left out for a built-in model, and turn the exceptions that a class raises into results."""
     operations = history.operations if isinstance(history, History) else history
     if isinstance(operations, OperationsView) or not any(o.pycall for o in watched(operations)):
         return history
     from gong.checker.input.exceptions import with_exceptions  # noqa: PLC0415 - only for a recording
+    from gong.checker.input.mapped_calls import as_called, has_usual_operations  # noqa: PLC0415
 
-    changed = with_exceptions(operations, model)
+    changed = operations if has_usual_operations(model) else as_called(operations)
+    changed = with_exceptions(changed, model)
     if changed is operations or not isinstance(history, History):
         return history if changed is operations else changed
     return dataclasses.replace(history, operations=changed, columns=None)

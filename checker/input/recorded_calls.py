@@ -15,9 +15,11 @@ from gong.checker.models.classes.snapshots import restored
 from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Verdict
 from gong.history import History, Operation
 from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
+from gong.history.recording.identities import objects_in
 from gong.history.recording.unseen import Change, digests
 from gong.history.typed_values import opaque_parts
 lazy from gong.checker.input import threads  # it imports `logging`
+lazy from gong.checker.input.identities import Identities
 
 
 def questioned(
@@ -66,10 +68,27 @@ def questioned(
     return replace(verdict, caveat=". ".join(sentences) + end)
 
 
+def identities_in(
+    verdict: Verdict, operations: Sequence[Operation], header: Mapping[str, Any], model: Model
+) -> Identities | None:
+    """Return what a pass of a class has not compared, if the recorded object has returned objects of its own."""
+    if (own := class_model(model)) is None or not isinstance(verdict, Linearizable):
+        return None
+    if not any(o.pycall and any(o.pycall.objects or ()) for o in operations):
+        return None
+    is_own_class = header.get(SOLE_INSTANCE) == own.name
+    return Identities(verdict, list(operations), own, is_own_class=is_own_class)
+
+
 def _reject_identities(operations: Sequence[Operation]) -> None:
     """The model gets a new copy of an argument in each call, and so cannot recognise it by its identity."""
     first: dict[int, int] = {}
     for o in operations:
+        if o.pycall and any(o.pycall.objects or ()) and object in map(type, objects_in(o.output)):
+            raise OperationError(
+                f"gong cannot compare the plain object that operation {o.index} returned with the "
+                "model's. Record with the class in place of a mapping"
+            )
         given = [v for _, role, v in (o.pycall and o.pycall.arguments) or () if role != "default"]
         for part in opaque_parts(given):
             value = part.original

@@ -12,6 +12,7 @@ import shlex
 from collections.abc import Callable, Container, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
+from enum import Enum
 from functools import reduce
 from operator import or_
 from typing import Final
@@ -139,6 +140,8 @@ def _may_be_ambiguous(columns: Columns, *, has_objects: bool) -> bool:
 
 def is_sentinel(value: Value) -> bool:
     """Whether the value is a non-string placeholder for "no value", such as -1."""
+    if isinstance(value, Enum | sentinel) or type(value) is object:
+        return True
     return any(type(value) is type(sign) and value == sign for sign in _SENTINELS)
 
 

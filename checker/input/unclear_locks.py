@@ -51,7 +51,8 @@ class LockUsage:
         Raises:
             OperationError: see `reject_unclear_locks`.
         """
-        if operation.f == "acquire" and operation.outcome is Outcome.OK:
+        is_block = operation.pycall is not None and operation.pycall.is_block
+        if operation.f == "acquire" and operation.outcome is Outcome.OK and not is_block:
             self._observe_result(operation)
         if operation.key is None and isinstance(operation.value, str):
             self._observe_name(operation)

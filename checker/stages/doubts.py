@@ -4,8 +4,10 @@ Each function refuses the input, or adds a caveat to the verdict.
 """
 
 # ruff: noqa: PLC0415 - see `gong.checker.stages`
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
+from functools import partial
 
 from gong.checker.budget import WORK_PER_S, Budget, Meter
 from gong.checker.errors import ModelError, VariantError
@@ -13,13 +15,16 @@ from gong.checker.input.forwarded import with_forwarded
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.left_out import reject_if_explained
 from gong.checker.limits import LimitReached, limited
-from gong.checker.model import defines
+from gong.checker.model import Model, defines
 from gong.checker.models.built_in import is_built_in
 from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
 from gong.checker.stages.decision import recheck
 from gong.checker.support.progress import note_violation
 from gong.checker.verdict import Invalid, NotLinearizable, Verdict
-from gong.history import History
+from gong.findings import Finding
+from gong.history import History, Operation
+from gong.history.columns import OperationsView
+from gong.history.python_calls import UNRECORDED
 
 
 def guarding(case: Case) -> AbstractContextManager[object]:
@@ -86,13 +91,62 @@ def of_class(case: Case, verdict: NotLinearizable) -> NotLinearizable:
 def of_recording(case: Case, verdict: Verdict) -> Verdict:
     """Question the verdict with what the recorder has noticed. This needs the explanation."""
     header = getattr(case.given, "header", {})
-    if case.is_distrusted:
-        from gong.checker.input.recorded_calls import questioned
+    if any(of_unrecorded_calls(case, verdict)):
+        return with_forwarded(verdict, header)  # the doubt says more than the refusals below
+    if isinstance(verdict, NotLinearizable | Invalid) and _may_be_mapped(case):
+        from gong.checker.input.mapped_calls import reject_unclear_calls
 
+        found, guarantee = verdict.counterexample, case.options.consistency
+        reject_unclear_calls(listed(case.history), found, case.model, guarantee)
+    if case.is_distrusted:
+        from gong.checker.input.recorded_calls import identities_in, questioned
+
+        if identities := identities_in(verdict, listed(case.history), header, case.model):
+            verdict = identities.verdict(partial(_with_model, case))
         verdict = questioned(verdict, case.history, header, case.model)
     return with_forwarded(verdict, header)
 
 
+def of_unrecorded_calls(case: Case, verdict: Verdict) -> Iterator[Finding]:
+    """Yield the doubts about a violation that calls which were not recorded may explain."""
+    if not isinstance(verdict, NotLinearizable | Invalid):
+        return
+    if UNRECORDED in (header := getattr(case.given, "header", {})):
+        from gong.checker.input.unrecorded_calls import unrecorded_calls
+
+        found, guarantee = verdict.counterexample, case.options.consistency
+        yield from unrecorded_calls(header, listed(case.history), found, case.model, guarantee)
+
+
+def of_identities(case: Case, verdict: Verdict) -> Iterator[Finding]:
+    """Yield the doubt about a pass of a class that has taken different objects for one."""
+    if case.is_distrusted:
+        from gong.checker.input.recorded_calls import identities_in
+
+        header = getattr(case.given, "header", {})
+        identities = identities_in(verdict, listed(case.history), header, case.model)
+        if identities and (doubt := identities.doubt(partial(_with_model, case))):
+            yield doubt
+
+
+def _with_model(case: Case, operations: list[Operation], model: Model) -> Verdict:
+    options = Options(consistency=case.options.consistency, shrink=case.options.shrink)
+    return recheck(operations, options, model, case.meter.rest())
+
+
+def _may_be_mapped(case: Case) -> bool:
+    """Whether a recording may have fitted calls to the model's operations. A file of columns has no such calls."""
+    history = case.history
+    operations = history.operations if isinstance(history, History) else history
+    if isinstance(operations, OperationsView) or not any(one.pycall for one in operations):
+        return False
+    from gong.checker.input.mapped_calls import has_usual_operations
+
+    return has_usual_operations(case.model)
+
+
 def may_refuse_recording(case: Case) -> bool:
-    """Whether `of_recording` may raise an error."""
+    """Whether what the recorder has noticed may overrule a violation."""
+    if UNRECORDED in getattr(case.given, "header", {}) or _may_be_mapped(case):
+        return True
     return not is_built_in(case.model) and any(one.pycall for one in listed(case.history))

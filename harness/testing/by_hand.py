@@ -17,7 +17,7 @@ from gong.checker import find_model
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.cluster.session import Session
 from gong.harness.testing.loop import LoopThread
-from gong.harness.testing.recording import has_key
+from gong.harness.testing.operations import has_key
 from gong.harness.workloads import Request
 from gong.harness.workloads.load import TXN
 from gong.history.recording.stamps import Stamping, StampSlot, current_slot

@@ -7,8 +7,7 @@ store.put("x", 1)                                 recorded, because the model ha
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -17,24 +16,16 @@ from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
 from gong.checker.known.conclusion import Declared
 from gong.checker.models.classes.model import ClassModel, class_model
 from gong.harness.testing.errors import Misuse
+from gong.harness.testing.operations import operation_calls, usual_names
 from gong.history import Call, Info, Operation, Recorder, Recording, pair
 from gong.history.event import Value
 from gong.history.formats.merge import in_one_order
 from gong.history.python_calls import FORWARDED, UNCHECKED, WAIT_PARAMETERS
-from gong.history.recording.calls import Signature, listed
-from gong.history.recording.log import MethodCall
+from gong.history.recording.binding import ARGUMENTS
+from gong.history.recording.calls import Signature
+from gong.history.recording.mapping import MethodCall
 from gong.history.recording.objects import Named
 from gong.methods import SPECIAL_METHODS, methods_for
-
-_ARGUMENTS: Final = {
-    **dict.fromkeys(("get", "read", "delete", "dequeue", "peek", "pop", "poll"), 0),
-    **dict.fromkeys(("acquire", "release"), 0),
-    **dict.fromkeys(("put", "write", "append", "enqueue", "push", "insert"), 1),
-    **dict.fromkeys(("add", "remove", "contains"), 1),
-    "cas": 2,
-}
-"""The number of values that each operation takes. If a method is called with one more argument, the
-first is the key."""
 
 
 class SharedRecording(Recording[Any]):
@@ -81,8 +72,8 @@ class SharedRecording(Recording[Any]):
         Args:
             client: a client of a server, or an object that threads or tasks share.
             methods: the operation for each method, as for `gong.record`. By default, the methods
-                named after operations of the model are recorded. If a method takes a key, the key
-                must be its first argument.
+                named after operations of the model are recorded, and those with the usual names
+                of Python's caches and queues. If a method takes a key, that must be its first argument.
             model: the model, its name or an ordinary class, against which the history is checked when the test ends.
             refuses: the exceptions that mean that an operation certainly did not take effect. After
                 any other exception, the outcome is unknown.
@@ -113,12 +104,12 @@ class SharedRecording(Recording[Any]):
             self._watch(own.kind, client)
             calls = _method_calls(client, names, refuses, own)
         else:
-            calls = {name: _call(f, getattr(client, name), refuses) for name, f in names.items()}
+            calls = operation_calls(client, names, refuses, is_by_name=is_by_name)
         calls |= {name: how for name, how in methods.items() if not isinstance(how, str)}
         calls = {name: replace(call, node=call.node or node) for name, call in calls.items()}
         recorded: T = self._proxy(client, calls)
         if is_by_name:
-            self._meant.update(name for name in _ARGUMENTS if name not in calls)
+            self._meant.update(name for name in ARGUMENTS if name not in calls)
         return recorded
 
     def wrap[T](self, another: T) -> T:
@@ -157,9 +148,10 @@ class SharedRecording(Recording[Any]):
         return header | {UNCHECKED: unchecked} if unchecked else header
 
     def note_unchecked(self, name: str) -> None:
-        """Note that the test has called a client's method for which gong has no model."""
+        """Note that the test is calling a client's method for which gong has no model."""
         self._forwarded.add(name)
-        self._meant.update(_ARGUMENTS.keys() & {name})
+        self._unrecorded.note(name)
+        self._meant.update(ARGUMENTS.keys() & {name})
 
     @property
     def load(self) -> Recorder:
@@ -199,6 +191,8 @@ class SharedRecording(Recording[Any]):
             )
         known = self.model.operations
         found = methods_for(client, known)
+        if class_model(self.model) is None:
+            found |= usual_names(client, known)
         if not found:
             raise Misuse(
                 f"recording: {type(client).__name__} has no method named after an operation of "
@@ -226,28 +220,6 @@ class Marks(Recorder):
         return super().annotate(name, f, value, node=node)
 
 
-def _call(f: str, method: Callable[..., Any], refuses: tuple[type[BaseException], ...]) -> Call:
-    """Describe how to record the operation `f`. Its key, if it has one, is the first argument."""
-    takes, signature = _ARGUMENTS.get(f), Signature(method)
-    if takes is None:
-        return Call(f, refuses=refuses)
-    # These are not closures, so that the proxy can be pickled for a worker process.
-    key = partial(_key_of, signature, takes)
-    value = partial(_value_of, signature, takes)
-    return Call(f, key=key, value=value, refuses=refuses)
-
-
-def _key_of(signature: Signature, takes: int, /, *args: object, **named: object) -> Value:
-    given = _values(signature, args, named)
-    return given[0] if len(given) == takes + 1 else None
-
-
-def _value_of(signature: Signature, takes: int, /, *args: object, **named: object) -> Value:
-    given = _values(signature, args, named)
-    given = given[1:] if len(given) == takes + 1 else given
-    return given[0] if len(given) == 1 else given or None
-
-
 def _method_calls(
     client: object,
     names: Mapping[str, str],
@@ -257,7 +229,7 @@ def _method_calls(
     """Record as `gong.record` does for a class. There are keys only if every public method has one."""
     keys = {name: _key_parameter(getattr(client, name), f, model) for name, f in names.items()}
     public_keys = [keys[name] for name, f in names.items() if f not in SPECIAL_METHODS]
-    has_keys = all(public_keys) and not _ARGUMENTS.keys().isdisjoint(names.values())
+    has_keys = all(public_keys) and not ARGUMENTS.keys().isdisjoint(names.values())
     if has_keys:  # `len` of the client says nothing about the object of one key
         names = {name: f for name, f in names.items() if keys[name]}
     is_instance = model.kind in type(client).__mro__
@@ -278,18 +250,6 @@ def _key_parameter(method: Callable[..., Any], f: str, model: ClassModel) -> str
     ]
     count = len(required)
     return required[0] if count and not model.fits(f, count) and model.fits(f, count - 1) else None
-
-
-def has_key(
-    f: str, method: Callable[..., Any], args: Sequence[Any], named: Mapping[str, Any]
-) -> bool:
-    """Return whether the first argument of this call of the operation `f` is a key."""
-    return f in _ARGUMENTS and len(_values(Signature(method), args, named)) == _ARGUMENTS[f] + 1
-
-
-def _values(signature: Signature, args: Sequence[Any], named: Mapping[str, Any]) -> list[Any]:
-    """Return the arguments that a call gives, in the order of the parameters."""
-    return listed([one for one in signature.bind(args, named) if one[1] != "default"])
 
 
 def _joined(loaded: list[Operation], by_hand: list[Operation]) -> list[Operation]:

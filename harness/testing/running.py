@@ -31,6 +31,7 @@ from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
 from gong.harness.testing.loop import LoopThread
 from gong.harness.testing.manual_faults import ManualFaults
+from gong.harness.testing.operations import usual_names
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.verdict import ASKING, ManualRun
 from gong.harness.workloads import Load, Played, Workload
@@ -127,7 +128,7 @@ class RunningSystem(ManualFaults):
     def _record(
         self, made: object, model: str | None, *, node: Callable[[], str | None] | None
     ) -> tuple[Any, Sequence[str]]:
-        """Return a proxy that records in the history for `model`, and that model's operations."""
+        """Return a proxy that records in the history for `model`, and the methods that it may record."""
         recording = self.recording
         if model is not None and recording.model is not None:
             name = find_model(model).name
@@ -139,7 +140,7 @@ class RunningSystem(ManualFaults):
             made, model=model, refuses=(_definite_in(self.cluster.system),), node=node
         )
         assert recording.model is not None
-        return proxy, recording.model.operations
+        return proxy, [*recording.model.operations, *usual_names(made, recording.model.operations)]
 
     @asynccontextmanager
     async def load(

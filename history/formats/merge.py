@@ -19,6 +19,7 @@ from gong.history.files.columnar import columns_of
 from gong.history.history import History, Omitted
 from gong.history.operation import Operation, Outcome
 from gong.history.pairing import NEMESIS
+from gong.history.python_calls import UNRECORDED
 from gong.history.ranks import ranks_of
 from gong.history.schema.times import SECOND_NS
 
@@ -75,7 +76,7 @@ def merge_histories(histories: Sequence[History]) -> History:
     return History(
         operations=ordered,
         annotations=sorted(annotations, key=lambda event: event.time or 0),
-        header={**_shared(histories), FILES: names},
+        header={**_shared(histories), **_unrecorded(histories), FILES: names},
         warnings=[
             *unnamed,
             *(
@@ -282,6 +283,13 @@ def _shared(histories: Sequence[History]) -> dict[str, object]:
         for field, value in first.items()
         if all(field in header and header[field] == value for header in others)
     }
+
+
+def _unrecorded(histories: Sequence[History]) -> dict[str, object]:
+    """A call that one program has not recorded may explain what another has seen."""
+    lists = (history.header.get(UNRECORDED) for history in histories)
+    notes = [note for each in lists if isinstance(each, list) for note in each]
+    return {UNRECORDED: notes} if notes else {}
 
 
 def _format(histories: Sequence[History]) -> str:

@@ -1,23 +1,18 @@
 """Take down the arguments and the result of one call of a method."""
 
-from collections.abc import (
-    AsyncIterator,
-    Awaitable,
-    Callable,
-    Collection,
-    ItemsView,
-    Iterator,
-    KeysView,
-    Mapping,
-    Sequence,
-)
-from concurrent.futures import Future
+from collections.abc import Callable, Collection, ItemsView, KeysView, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
 from inspect import Parameter
 from typing import Any, Final
 
-from gong.history.python_calls import WAIT_PARAMETERS, PythonCall, Role
+from gong.history.python_calls import WAIT_PARAMETERS, Argument, Role
+from gong.history.recording.identities import (
+    DEFERRED_RESULTS,
+    CreatedObjects,
+    has_identity,
+    is_handle,
+)
 from gong.history.rich_values import (
     Instance,
     fields_in,
@@ -36,15 +31,11 @@ _SCALARS: Final = frozenset({bool, int, float, str})
 ATOMS: Final = _SCALARS | {type(None)}
 """The types of the values that need no copy."""
 
-DEFERRED_RESULTS: Final = (Awaitable, Future, Iterator, AsyncIterator)
-"""Types that represent a result that arrives after the method has returned."""
-
 
 class Signature:
     """The parameters of the method that is recorded."""
 
     def __init__(self, method: Callable[..., Any]) -> None:
-        self._method = method
         try:
             self._signature = signature_of(method)
         except TypeError, ValueError:  # many built-in methods have no signature
@@ -54,6 +45,10 @@ class Signature:
             for name, one in self._signature.parameters.items()
             if one.kind not in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
         }
+        self.has_rest: Final = any(
+            one.kind is Parameter.VAR_POSITIONAL for one in self._signature.parameters.values()
+        )
+        """Whether it takes `*args`."""
         required = [one for one in self.parameters.values() if one.default is Parameter.empty]
         self._required = [one.name for one in required]
         self._roles: list[Role] = ["position" for _ in required]
@@ -64,10 +59,6 @@ class Signature:
             if one.default is not Parameter.empty
         ]
         self._optional = {name for name, _, _ in self._defaults}
-
-    def __reduce__(self) -> tuple[object, ...]:
-        """Pickle the method, because a default may be a sentinel that must keep its identity."""
-        return Signature, (self._method,)
 
     def bind(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Given]:
         """Return the arguments and the defaults, in the order of the parameters."""
@@ -95,17 +86,9 @@ class Signature:
                 given.append((name, "name" if name in kwargs else "position", bound[name]))
         return given
 
-    def python_call(
-        self, given: Sequence[Given], *, is_for_class: bool, is_instance: bool
-    ) -> PythonCall | None:
-        """Return the record of the arguments. Unless the model is a class, plain ones need none."""
-        if not is_for_class and all(map(self._is_plain, given)):
-            return None
-        arguments = [
-            (name, role, encoded(value, is_copied=is_for_class and role != "default"))
-            for name, role, value in given
-        ]
-        return PythonCall(arguments=tuple(arguments), is_instance=is_instance)
+    def are_plain(self, given: Sequence[Given]) -> bool:
+        """Whether an operation's value says all about these arguments that a class may need."""
+        return all(map(self._is_plain, given))
 
     def _is_plain(self, given: Given) -> bool:
         """Whether this is a required scalar, or a way to wait that was left at its default."""
@@ -113,6 +96,16 @@ class Signature:
         if name in WAIT_PARAMETERS:
             return role == "default"
         return role != "extra" and name not in self._optional and type(value) in _SCALARS
+
+
+def arguments_of(given: Sequence[Given], *, is_copied: bool) -> tuple[Argument, ...]:
+    """Return `PythonCall.arguments`. `is_copied` applies to those that cannot be encoded."""
+    return tuple(
+        [
+            (name, role, encoded(value, is_copied=is_copied and role != "default"))
+            for name, role, value in given
+        ]
+    )
 
 
 def _unnamed(args: Sequence[Any]) -> list[Given]:
@@ -146,15 +139,29 @@ def listed(given: Sequence[Given]) -> list[Any]:
     return declared[:length] + extra
 
 
+def value_of(arguments: Sequence[Any]) -> Any:  # noqa: ANN401 - any value
+    """Return None, the only argument, or the list of several."""
+    return arguments[0] if len(arguments) == 1 else list(arguments) or None
+
+
+class _Cycle(BaseException):
+    """An object contains itself. This is no `Exception`, after which each level would try its other parts."""
+
+
 class PlainData:
     """Copies the parts of a value that its owner could change later, as lists and dictionaries.
 
     For a class, any other collection or object is copied too. Another model may compare those by identity.
     """
 
-    def __init__(self, *, is_for_class: bool) -> None:
-        self._is_for_class = is_for_class
+    def __init__(self, *, is_for_class: bool, created: CreatedObjects | None = None) -> None:
+        """Of a `created` object that is a lock or the like, or has a cycle, only the name of its class is kept."""
+        self._is_for_class, self._created = is_for_class, created
+        self._inside: tuple[int, ...] = ()
+        """The `id` of each object that is being copied."""
         self.has_set = False
+        self.classes: tuple[type, ...] = ()
+        """The classes of the parts that have an identity."""
 
     def of(self, value: Any) -> Any:  # noqa: ANN401 - any value
         """Return the copy."""
@@ -174,6 +181,8 @@ class PlainData:
                 return self._other(value)
 
     def _other(self, value: Any) -> Any:  # noqa: ANN401 - any value
+        if has_identity(value) and type(value) not in self.classes:
+            self.classes += (type(value),)
         # The checker reports what is wrong with a value that cannot be copied.
         with suppress(Exception):
             if self._is_for_class:
@@ -190,6 +199,19 @@ class PlainData:
         if isinstance(value, Collection):
             self.has_set |= isinstance(value, KeysView | ItemsView)
             return self.of(list(value))
+        is_created = self._created and has_identity(value) and self._created.is_created(value)
+        if is_created and is_handle(value):
+            return Instance(type(value).__name__, {})
         if (fields := fields_in(value)) is None:
             return value
-        return Instance(type(value).__name__, self.of(fields))
+        if id(value) in (outer := self._inside):
+            raise _Cycle
+        self._inside += (id(value),)
+        try:
+            return Instance(type(value).__name__, self.of(fields))
+        except _Cycle:
+            if outer:
+                raise
+            return Instance(type(value).__name__, {}) if is_created else value
+        finally:
+            self._inside = outer

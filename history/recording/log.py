@@ -12,14 +12,14 @@ explains the effects of clocks and processors.
 
 import os
 import threading  # noqa: TID251 - observes the user's threads and starts none
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 from heapq import heappop, heappush
 from pathlib import Path
 from typing import Any, Final
 from weakref import WeakSet, finalize
 
-from msgspec import UNSET, Struct
+from msgspec import UNSET
 
 from gong.history.errors import HistoryError
 from gong.history.event import Fail, Info, Invocation, Ok, Value
@@ -33,61 +33,21 @@ from gong.history.python_calls import (
 )
 from gong.history.ranks import ranks_of
 from gong.history.recording import multiprocess
+from gong.history.recording.binding import with_found_defaults
 from gong.history.recording.callers import Callers
-from gong.history.recording.calls import (
-    ATOMS,
-    DEFERRED_RESULTS,
-    Given,
-    PlainData,
-    Signature,
-    listed,
-)
+from gong.history.recording.calls import ATOMS, PlainData, is_same
+from gong.history.recording.identities import DEFERRED_RESULTS, CreatedObjects
+from gong.history.recording.mapping import BlockCall, Call, Method, MethodCall
 from gong.history.recording.recorder import Recorder
 from gong.history.recording.reimports import Reimports
 from gong.history.recording.stamps import StampSlot
 from gong.history.recording.unseen import UnseenChanges
-from gong.history.typed_values import for_file
+from gong.history.typed_values import encoded, for_file
 
 _Ending = tuple[int | None, Outcome, Value, Value, PythonCall | None]
 
 _OPEN: Final = (None, Outcome.UNKNOWN, None, None, None)
 """The end of a call that has not returned: its time, outcome, output, error and further details."""
-
-
-class Call(Struct, frozen=True):
-    """Describes how the calls of one method map to operations of a model."""
-
-    f: str
-    """The operation's name in the model."""
-    value: Callable[..., Value] | None = None
-    """A function that computes the operation's argument from the method's arguments.
-
-    By default the argument is `None`, the method's only argument, or a list of its arguments. The
-    key and parameters named `timeout`, `block` or `blocking` are left out.
-    """
-    output: Callable[[Any], Value] | None = None
-    """A function that computes the operation's result from the method's; by default it is the same."""
-    key: Callable[..., Value] | str | None = None
-    """A function that computes the key from the arguments, or the name of the key's parameter.
-
-    By default, the whole history concerns one object.
-    """
-    answers: Mapping[type[BaseException], Value] = {}
-    """Exceptions that stand for a result, each with that result: `{queue.Empty: None}`."""
-    refuses: tuple[type[BaseException], ...] = ()
-    """Exceptions that mean the operation certainly did not take effect: `(queue.Full,)`."""
-    node: str | Callable[[], str | None] | None = None
-    """The node that serves these calls, which explanations and reports name.
-
-    If the node varies, give a function that returns its name. It is called after each call.
-    """
-
-
-class MethodCall(Call, frozen=True):
-    """A `Call` whose operation is a method of the class that is the model."""
-
-    is_instance: bool = False
-    """Whether the recorded object is an instance of that class."""
 
 
 class Entry(StampSlot):
@@ -97,6 +57,7 @@ class Entry(StampSlot):
         "arguments",
         "begin",
         "call",
+        "default",
         "end",
         "free",
         "invocation",
@@ -119,6 +80,8 @@ class Entry(StampSlot):
         self.pycall: PythonCall | None = None
         self.arguments: tuple[Any, ...] = ()
         """The original arguments, while the call runs."""
+        self.default: object = None
+        """What the call returns if it finds nothing."""
         self.begin = 0
         self.end: _Ending = _OPEN
         self.invocation: Invocation | None = None
@@ -138,6 +101,7 @@ class CallLog:
     def __init__(self, clock: Callable[[], int]) -> None:
         self.clock = clock
         self.unseen: UnseenChanges | None = None
+        self.created: Final = CreatedObjects()
         self._here = _ThreadState()
         self._lock = threading.Lock()
         self._lists: list[list[Entry]] = []
@@ -171,7 +135,8 @@ class CallLog:
             )
         self._reimports.before_reading()
         others = [o for operations, _ in multiprocess.read(self.directory) for o in operations]
-        return in_one_order([*self._own(), *others]) if others else self._own()
+        own = self._own()
+        return with_found_defaults(in_one_order([*own, *others]) if others else own)
 
     def _own(self) -> list[Operation]:
         """Return the operations of this process."""
@@ -201,36 +166,22 @@ class CallLog:
             for index, (entry, (time_, outcome, output, error, ended)) in enumerate(entries)
         ]
 
-    def begin(
-        self, call: Call, signature: Signature, args: tuple[Any, ...], kwargs: dict[str, Any]
-    ) -> Entry:
+    def begin(self, method: Method, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Entry:
         """Record the arguments, and then read the clock."""
         self._reimports.before_call()
-        here = self._here
+        here, call = self._here, method.call
         if here.entries is None:
             here.entries = self._new_list()
-        is_bound = call.value is None or isinstance(call.key, str)
-        given = signature.bind(args, kwargs) if is_bound else []
-        if isinstance(call.key, str):
-            key = _take(call.key, given)
-        else:
-            key = None if call.key is None else call.key(*args, **kwargs)
-        is_for_class = isinstance(call, MethodCall)
-        if call.value is None:
-            values = listed(given)
-            value = values[0] if len(values) == 1 else values or None
-            is_instance = isinstance(call, MethodCall) and call.is_instance
-            pycall = signature.python_call(
-                given, is_for_class=is_for_class, is_instance=is_instance
-            )
-        else:
-            value, pycall = call.value(*args, **kwargs), None
+        key, value, pycall = method.invocation(args, kwargs)
         if type(value) not in ATOMS:
-            value = PlainData(is_for_class=is_for_class).of(value)
+            value = (data := PlainData(is_for_class=method.is_for_class)).of(value)
+            self.created.given.update(data.classes)
         free = self._callers.free_numbers()
         process = heappop(free) if free else self._callers.new_number()
         entry = Entry(call, process, value, key, free)
         entry.pycall = pycall
+        if method.binding is not None and call.output is None:
+            entry.default = method.binding.default(args, kwargs)
         if self.is_in_child:
             in_file = self._in_file.get(process, process)
             entry.invocation = self.own_recorder().invoke(
@@ -259,7 +210,7 @@ class CallLog:
             output = found if entry.call.output is None else entry.call.output(found)
             if self.unseen is not None:
                 self._follow(entry, output if isinstance(entry.call, MethodCall) else found)
-            ending = _returned_with(output, entry, end)
+            ending = _returned_with(output, entry, end, None if self.is_in_child else self.created)
         finally:
             self._end(entry, ending)
 
@@ -312,17 +263,10 @@ class CallLog:
         return own
 
 
-def _take(name: str, given: list[Given]) -> Value:
-    """Remove an argument, and return its value."""
-    for place, one in enumerate(given):
-        if one[0] == name:
-            return given.pop(place)[2]
-    return None
-
-
 def _write_end(recorder: Recorder, entry: Entry, invocation: Invocation) -> bool:
     """Write the response of a call. Return False if its process must not be used again."""
     _, outcome, output, error, pycall = entry.end
+    pycall = for_file(pycall)
     respond = partial(recorder._respond, invocation=invocation, node=entry.node, pycall=pycall)  # noqa: SLF001 - in this package
     if outcome is Outcome.OK:
         try:
@@ -362,17 +306,24 @@ def _ended_by(error: BaseException, call: Call, end: int) -> _Ending:
     return end, Outcome.UNKNOWN, None, repr(error), raised
 
 
-def _returned_with(found: Value, entry: Entry, end: int) -> _Ending:
+def _returned_with(found: Value, entry: Entry, end: int, created: CreatedObjects | None) -> _Ending:
+    if type(entry.call) is BlockCall:
+        return end, Outcome.OK, True, None, PythonCall(is_block=True)
+    if entry.default is not None and is_same(found, entry.default):
+        return end, Outcome.OK, None, None, PythonCall(default=encoded(found, is_copied=False))
     is_for_class = isinstance(entry.call, MethodCall)
-    output, has_set = found, False
+    output, details = found, None
     if type(found) not in ATOMS:
-        data = PlainData(is_for_class=is_for_class)
-        output, has_set = data.of(found), data.has_set
+        data = PlainData(is_for_class=is_for_class, created=created)
+        output = data.of(found)
+        objects = created.numbers_in(found) if data.classes and created else None
+        if data.has_set or objects:
+            details = PythonCall(has_set=data.has_set, objects=objects)
     is_cas = is_for_class and entry.call.f.lower() == "cas"
     if is_cas and output is not True and cas_output(output, entry.value) is True:
         cas = PythonCall(cas="null" if output is None else "argument")
         return end, Outcome.OK, True, None, cas
-    return end, Outcome.OK, output, None, PythonCall(has_set=True) if has_set else None
+    return end, Outcome.OK, output, None, details
 
 
 def _output(entry: Entry, output: Value) -> Value:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from itertools import count
 from pathlib import Path
 from tempfile import gettempdir
+lazy import json
 
 from msgspec.structs import replace
 
@@ -20,6 +21,7 @@ from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.formats import load
 from gong.history.operation import Operation
 from gong.history.recording.recorder import Recorder
+from gong.history.recording.unrecorded import Note
 
 
 def new_directory() -> Path:
@@ -74,3 +76,16 @@ def note_forwarded(directory: Path, name: str) -> None:
 def forwarded(directory: Path) -> set[str]:
     """Return the names that any process has passed to `note_forwarded`."""
     return {path.stem for path in directory.glob("*.forwarded")}
+
+
+def note_unrecorded(directory: Path, note: Note) -> None:
+    """Tell the parent that this process is about to call a method without recording it."""
+    directory.mkdir(mode=0o700, exist_ok=True)
+    with (directory / f"{os.getpid()}.unrecorded").open("a") as file:
+        file.write(json.dumps(note) + "\n")
+
+
+def unrecorded(directory: Path) -> list[Note]:
+    """Return what any process has passed to `note_unrecorded`. A call has not begun if its line is torn."""
+    files = (path.read_text().split("\n")[:-1] for path in sorted(directory.glob("*.unrecorded")))
+    return [tuple(json.loads(line)) for lines in files for line in lines]

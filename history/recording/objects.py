@@ -12,7 +12,7 @@ import threading  # noqa: TID251 - observes the user's threads and starts none
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from functools import partial, wraps
-from inspect import iscoroutinefunction
+from inspect import Parameter, iscoroutinefunction, isroutine
 from pathlib import Path
 from typing import Any, Final, Protocol, cast
 
@@ -30,15 +30,26 @@ from gong.history.python_calls import (
     LACKS_WORKER,
     OUTSIDE_STATE,
     SOLE_INSTANCE,
+    UNRECORDED,
 )
 from gong.history.recording import forwarding, multiprocess
+from gong.history.recording.binding import FIRST
 from gong.history.recording.calls import ATOMS, PlainData, Signature
-from gong.history.recording.log import Call, CallLog, Entry, MethodCall
+from gong.history.recording.log import CallLog, Entry
+from gong.history.recording.mapping import BlockCall, Call, Method, MethodCall
 from gong.history.recording.stamps import Stamping
+from gong.history.recording.unrecorded import Note, UnrecordedCalls
 from gong.history.recording.unseen import UnseenChanges
 from gong.history.typed_values import name_of_class
-from gong.methods import methods_for, operations_of
+from gong.methods import is_marked_read_only, methods_for, operations_of
 from gong.outside_state import OutsideState, first_seen
+
+_BLOCKS: Final = {
+    "__enter__": "acquire",
+    "__exit__": "release",
+    "__aenter__": "acquire",
+    "__aexit__": "release",
+}
 
 
 class Named(Protocol):
@@ -57,8 +68,9 @@ def record[T](
 ) -> Recording[T]:
     """Wrap an object so that calls of `methods` on `recording.object` are recorded.
 
-    Other methods are forwarded without being recorded, and the verdict names them. The object may be the
-    client of a server, in which case the history consists of its requests and responses.
+    Other methods are forwarded without being recorded. The verdict names them, and is undecided if one may
+    explain a violation. The object may be the client of a server, in which case the history consists of its
+    requests and responses.
 
     `methods` maps each method name to an operation name, or to a `Call` for more control. It may also be
     the class that is the model, whose public methods, and special ones such as `__getitem__`, are then
@@ -99,6 +111,7 @@ class Recording[T]:
         """The model's class and its instance, as long as no other object is recorded."""
         self._forwarded: set[str] = set()
         """The operations that this process has used without recording them."""
+        self._unrecorded = UnrecordedCalls(clock, partial(_tell_parent, self._log))
         self.object: T = self._proxy(target, methods)
         """The proxy that all threads and tasks must use in place of the original object."""
 
@@ -109,6 +122,7 @@ class Recording[T]:
         """
         if self._outside is None:
             first_seen(kind)
+            self._log.created.owners.add(kind)
             self._outside = OutsideState(kind)
             self._sole = (kind, target) if type(target) is kind else None
             self._log.unseen = UnseenChanges(kind, target) if kind in type(target).__mro__ else None
@@ -138,6 +152,10 @@ class Recording[T]:
             INSTANCE: self._instance(),
             LACKS_WORKER: self._log.doubt,
             FORWARDED: sorted(self._forwarded | multiprocess.forwarded(self._log.directory)),
+            UNRECORDED: [
+                list(note)
+                for note in (*self._unrecorded.notes, *multiprocess.unrecorded(self._log.directory))
+            ],
         }
         return {**described(self._log.clock), **{name: v for name, v in found.items() if v}}
 
@@ -202,13 +220,21 @@ class Recording[T]:
             self._sole = None
         # Create a class for this object, because Python looks up special methods such as __enter__
         # and __setitem__ in the class.
+        calls = {name: _call_of(how, target) for name, how in methods.items()}
+        if is_lock := _is_lock(target, calls):
+            calls = _calls_of_lock(target, calls)
         members: dict[str, Any] = {
-            name: self._recorded(getattr(target, name), _call_of(how, target))
-            for name, how in methods.items()
+            name: self._recorded(name, getattr(target, name), call) for name, call in calls.items()
         }
-        members |= forwarding.special_members(type(target), methods, partial(self._look_up, target))
+        if is_lock and not iscoroutinefunction(members["acquire"]):
+            members["acquire"] = self._guarding(members["acquire"], calls["release"])
+        self._log.created.owners.add(type(target))
+        self._unrecorded.key_parameters.update(
+            call.key for call in calls.values() if isinstance(call.key, str)
+        )
+        members |= forwarding.special_members(type(target), calls, partial(self._look_up, target))
         forwarding.keep_proxy_in_blocks(members, target)
-        members["__getattr__"] = lambda _, name: self._look_up(target, name)
+        members["__getattr__"] = lambda proxy, name: self._look_up(target, proxy, name)
         members["__setattr__"] = lambda _, name, value: self._assign(target, name, value)
         members["__repr__"] = lambda _: f"<recorded {target!r}>"
         members["__reduce__"] = lambda _: (
@@ -216,44 +242,57 @@ class Recording[T]:
         )  # fmt: skip
         return type(f"Recorded{type(target).__name__}", (), members)()
 
-    def _look_up(self, target: T, name: str) -> object:
+    def _look_up(self, target: T, proxy: object, name: str) -> object:
         value = getattr(target, name)
         if name not in self._forwarded and forwarding.is_operation(target, name, value):
             self._forwarded.add(name)
             if self._log.is_in_child:
                 multiprocess.note_forwarded(self._log.directory, name)
-        may_change = name not in forwarding.QUERIES
-        if may_change and self._log.unseen is not None and self._log.unseen.target is target:
+        if name in forwarding.QUERIES or is_marked_read_only(value):
+            return value
+        if isroutine(value):
+            return self._unrecorded.watching(proxy, name, value)
+        if self._log.unseen is not None and self._log.unseen.target is target:
             self._log.unseen.after_look_up(name, value, self._log.clock())
+        elif forwarding.hands_out_access(target, name, value):
+            self._unrecorded.note(name)
         return value
+
+    def _guarding(self, acquire: Callable[..., Any], release: Call) -> Callable[..., Any]:
+        """Let `with lock.acquire():` record the release too."""
+
+        def recording_release(leave: Callable[..., Any]) -> Callable[..., Any]:
+            return partial(self._recorded("__exit__", leave, _of_block(release)), None)
+
+        @wraps(acquire)
+        def guarded(proxy: object, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401
+            found = acquire(proxy, *args, **kwargs)
+            if type(found) in ATOMS or not hasattr(found, "__exit__"):
+                return found
+            return forwarding.Guard(found, self._unrecorded.note, recording_release)
+
+        return guarded
 
     def _assign(self, target: T, name: str, value: object) -> None:
         if self._log.unseen is not None and self._log.unseen.target is target:
             self._log.unseen.before_assignment(name, value, self._log.clock())
         setattr(target, name, value)
 
-    def _recorded(self, method: Callable[..., Any], call: Call) -> Callable[..., Any]:
-        signature = Signature(method)
-        if isinstance(call.key, str) and call.key not in signature.parameters:
-            names = ", ".join(signature.parameters) or "not available"
-            raise TypeError(
-                f"{getattr(method, '__name__', method)} has no parameter {call.key!r} to use as "
-                f"the key (its parameters are {names}); name one of them, or pass a function "
-                "that computes the key"
-            )
+    def _recorded(self, name: str, method: Callable[..., Any], call: Call) -> Callable[..., Any]:
+        recorded = Method(name, method, call)
 
         if iscoroutinefunction(method):
 
             @wraps(method)
             async def around_await(_: object, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401
-                entry = self._log.begin(call, signature, args, kwargs)
+                entry = self._log.begin(recorded, args, kwargs)
                 return await self._awaited(entry, method(*args, **kwargs))
 
             return around_await
 
         @wraps(method)
         def around(_: object, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401
-            entry = self._log.begin(call, signature, args, kwargs)
+            entry = self._log.begin(recorded, args, kwargs)
             try:
                 with Stamping(entry):
                     found = method(*args, **kwargs)
@@ -298,6 +337,38 @@ def _call_of(how: str | Call, target: object) -> Call:
             output=lambda is_handled: True if is_handled else None,
         )
     return call
+
+
+def _is_lock(target: object, calls: Mapping[str, Call]) -> bool:
+    """Whether the object is one lock. `with` on the client of many locks may open a connection."""
+    return all(
+        name in calls
+        and calls[name].f == name
+        and not isinstance(calls[name], MethodCall)
+        and calls[name].key in (None, FIRST)
+        and all(
+            one.default is not Parameter.empty
+            for one in Signature(getattr(target, name)).parameters.values()
+        )
+        for name in ("acquire", "release")
+    )
+
+
+def _calls_of_lock(lock: object, calls: Mapping[str, Call]) -> dict[str, Call]:
+    """Let `with` and `async with` stand for `acquire` and `release`. A guard is not a result."""
+    blocks = {name: _of_block(calls[f]) for name, f in _BLOCKS.items() if hasattr(type(lock), name)}
+    output = calls["acquire"].output or (lambda found: hasattr(found, "__exit__") or found)
+    return {**blocks, **calls, "acquire": structs.replace(calls["acquire"], output=output)}
+
+
+def _of_block(call: Call) -> Call:
+    """A block runs only if it has the lock, whatever `__enter__` returns."""
+    return BlockCall(call.f, value=lambda *_: None, refuses=call.refuses, node=call.node)
+
+
+def _tell_parent(log: CallLog, note: Note) -> None:
+    if log.is_in_child:
+        multiprocess.note_unrecorded(log.directory, note)
 
 
 def _are_plain(methods: Mapping[str, str | Call]) -> bool:

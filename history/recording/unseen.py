@@ -15,14 +15,7 @@ from hashlib import sha256
 from itertools import islice
 from numbers import Number
 from operator import is_
-from types import (
-    BuiltinMethodType,
-    FunctionType,
-    MethodType,
-    MethodWrapperType,
-    ModuleType,
-    SimpleNamespace,
-)
+from types import FunctionType, ModuleType, SimpleNamespace
 from typing import Any, Final, NamedTuple
 
 from gong.history.recording.calls import is_same
@@ -38,7 +31,6 @@ _ATOMS: Final = frozenset({type(None), bool, int, float, str, bytes})
 _MUTABLE: Final = (list, dict, set, deque)
 _HOLDERS: Final = (SimpleNamespace, Namespace, ChainMap, UserDict, UserList, bytearray)
 """These classes of the standard library also hold their user's data."""
-_METHODS: Final = (MethodType, BuiltinMethodType, MethodWrapperType)
 _CODE: Final = (type, ModuleType, FunctionType)
 
 _FOLLOWED_MAX: Final = 16
@@ -118,11 +110,8 @@ class UnseenChanges:
             self.found.setdefault(name, Change(f"self.{name} was assigned", time, name))
 
     def after_look_up(self, name: str, value: object, time: int) -> None:
-        """Note that the proxy has handed out a means to change the object, which may be used while calls run."""
-        if type(value) in _METHODS and getattr(value, "__self__", None) is self.target:
-            change = Change(f"the method {name} was used, which is not recorded", time)
-            self.found.setdefault(name, change)
-        elif name not in self.found:
+        """Note that the proxy has handed out an attribute, which may be used while calls run."""
+        if name not in self.found:
             # A property may have returned a copy.
             is_shared = any(_refers_to(self.target, part) for part in _mutable_parts([value]))
             if is_shared:

@@ -32,7 +32,12 @@ def read_only[F: Callable[..., object]](method: F) -> F:
 
 def is_read_only(kind: type, name: str) -> bool:
     """Return whether the method has the mark. A method that overrides another does not inherit it."""
-    return getattr(getattr(kind, name), _MARK, False) is True
+    return is_marked_read_only(getattr(kind, name))
+
+
+def is_marked_read_only(method: object) -> bool:
+    """Return whether a function or a bound method has the mark."""
+    return getattr(method, _MARK, False) is True
 
 
 def public_methods(kind: type) -> tuple[str, ...]:
@@ -51,9 +56,17 @@ def methods_for(target: object, operations: Iterable[str]) -> dict[str, str]:
     found = {}
     for f in operations:
         for name in (f, _ASYNC_FORMS.get(f, f)):
-            if callable(getattr(target, name, None)):
+            if has_method(target, name):
                 found[name] = f
     return found
+
+
+def has_method(target: object, name: str) -> bool:
+    """Return whether the object has a callable attribute of this name."""
+    try:
+        return callable(getattr(target, name, None))
+    except AssertionError, LookupError:  # some `__getattr__` methods reject a name in this way
+        return False
 
 
 def _methods(kind: type) -> list[str]:

@@ -29,7 +29,7 @@ from gong.checker.models.classes.calls import (
     returns_nothing,
 )
 from gong.checker.models.classes.iterations import hides_order
-from gong.checker.models.classes.locks import WouldWait
+from gong.checker.models.classes.locks import LOCKS, WouldWait
 from gong.checker.models.classes.orders import observed, without_order
 from gong.checker.models.classes.results import (
     Acknowledgement,
@@ -48,7 +48,8 @@ from gong.checker.values import Value, show, token
 from gong.history import Operation, Outcome
 from gong.history.formats.structs import is_zero
 from gong.history.python_calls import PythonCall
-from gong.history.rich_values import fields_in
+from gong.history.recording.identities import constants_of
+from gong.history.rich_values import Instance, fields_in
 from gong.introspection.lazy_imports import loaded
 from gong.methods import is_read_only, operations_of
 
@@ -122,6 +123,7 @@ class ClassModel(Model):
         self.binder: Final = Binder(kind.__module__)
         if "__exit__" in names:
             self._parameters["__exit__"] = ExitParameters(sample.__exit__, self.binder.decoder)
+        self._constants = constants_of(kind)
         self._observers = frozenset(f for f in names if is_read_only(kind, f))
         self._silent = frozenset(f for f in names if returns_nothing(getattr(kind, f)))
         self._async = frozenset(f for f in names if inspect.iscoroutinefunction(getattr(kind, f)))
@@ -334,7 +336,7 @@ class ClassModel(Model):
     def step(self, state: State, action: Action) -> State:
         """Call the method on a copy, and compare its result with the recorded one."""
         known = self._transition(state, action)
-        if not self._matches(known.result, action):
+        if not self.matches(known.result, action):
             return ILLEGAL
         known.after = known.after or self._snapshot(known.value, action.f)
         return known.after
@@ -363,9 +365,10 @@ class ClassModel(Model):
         result = self._call(value, action)
         if type(result) is type(action.output) and type(result) in _SCALARS:
             return bool(result == action.output)
-        return self._matches(result, action)
+        return self.matches(result, action)
 
-    def _matches(self, result: Value, action: Action) -> bool:
+    def matches(self, result: Value, action: Action) -> bool:
+        """Whether what a method has returned is the action's result."""
         if (found := plain_match(result, action.output)) is not None:
             return found
         return is_match(self._recorded(result, action), action.output)
@@ -400,6 +403,9 @@ class ClassModel(Model):
     def _recorded(self, result: Value, action: Action) -> Value:
         if action.output is UNKNOWN or type(result) is Raised:
             return result if type(result) is Raised else None
+        if type(action.output) is Instance and (type(result) is object or type(result) in LOCKS):
+            # It stands for any object, unless it is a sentinel. `input.identities` tells such objects apart.
+            return result if id(result) in self._constants else action.output
         try:
             return as_recorded(result, action.output)
         except (UnrecordableError, RecursionError) as why:

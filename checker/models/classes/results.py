@@ -23,6 +23,7 @@ from msgspec import Struct
 from gong.checker.models.classes.locks import LOCKS
 from gong.checker.values import Value, Wrapped, show, token
 from gong.history.formats.structs import is_zero
+from gong.history.recording.identities import has_identity, is_handle
 from gong.history.rich_values import (
     Instance,
     canonical_text,
@@ -307,7 +308,15 @@ def _match_one_by_one(items: Iterable[Value], likes: list[Value]) -> bool:
 def _record(result: Value, like: Value) -> Value:
     if type(like) is type(result) and result == like:
         return like
+    if isinstance(like, Instance) and not like.parts_ and _is_handle_like(result, like):
+        return like
     name, fields = type(result).__name__, fields_in(result)
+    if type(result) in LOCKS or (fields is None and has_identity(result) and is_handle(result)):
+        # It differs from another object, and from what stands for none. Other records are a mistake.
+        is_bare = type(like) is Instance and not like.parts_
+        is_named = type(result) is not object and type(result) not in LOCKS
+        is_other = type(like) in (object, bool, type(None)) or (is_named and type(like) is Instance)
+        fields = {} if is_bare or is_other else None
     if fields is None:
         raise UnrecordableError(name)
     if isinstance(result, Instance):
@@ -319,6 +328,17 @@ def _record(result: Value, like: Value) -> Value:
     found = Instance(name, _mapping(fields, likes := fields_in(like)))
     is_same = type(like) is type(result) and token(found.parts_) == token(likes)
     return like if is_same else found
+
+
+def _is_handle_like(result: Value, like: Instance) -> bool:
+    """A model cannot hold every kind of lock, so one of `threading` or a plain `object` stands for any.
+
+    `gong.checker.input.identities` compares their identities. A name with a dot is that of an enumeration's member.
+    """
+    if type(result) is object or type(result) in LOCKS:
+        return "." not in like.class_name_
+    is_same_class = type(result).__name__ == like.class_name_
+    return is_same_class and has_identity(result) and is_handle(result)
 
 
 def readable(value: Value, depth: int = 0) -> Value:

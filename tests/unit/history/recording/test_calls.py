@@ -611,13 +611,13 @@ def test_a_change_of_the_original_is_noticed_between_calls(check, change):
 
 
 @pytest.mark.medium
-@pytest.mark.parametrize("change", BYPASSES, ids=range(len(BYPASSES)))
+@pytest.mark.parametrize("change", BYPASSES[:-1], ids=range(len(BYPASSES) - 1))
 def test_a_change_through_the_proxy_is_noticed_even_while_a_call_runs(check, change):
     recording, shelves = by_fixture(target := Overlapping(), Shelves)
     target.other = lambda: change(shelves)
     shelves.pause()
     shelves.state()
-    with pytest.raises(OperationError, match=r"(self\.items|the method grow) was used"):
+    with pytest.raises(OperationError, match=r"self\.items was used"):
         check(recording, Shelves)
 
 

@@ -201,7 +201,11 @@ def test_a_violation_names_them_too(check):
     recording = gong.record({}, Map)
     recording.object.update(a=1)
     len(recording.object)
-    assert check(recording, Map).caveat.endswith("must not change the object: update.")
+    verdict = check(recording, Map)
+    assert [(doubt.kind, doubt.subject) for doubt in verdict.doubts] == [
+        ("unrecorded call", "update")
+    ]
+    assert verdict.formal.caveat.endswith("must not change the object: update.")
 
 
 def test_they_are_named_for_a_built_in_model_and_from_a_worker():

@@ -410,6 +410,6 @@ def test_a_skipped_parameter_is_recorded_with_its_default():
     class Client:
         def put(self, a, b=2, timeout=1, c=3, d=4): ...
 
-    recording = gong.record(Client(), {"put": "put"})
+    recording = gong.record(Client(), {"put": "store"})
     recording.object.put(1, c=9, timeout=5)
     assert recording.operations[0].value == [1, 2, 9]
