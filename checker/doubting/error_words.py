@@ -36,8 +36,8 @@ _WAYS: Final = frozenset({
     "server", "service", "upstream", "backend", "broker", "cluster", "container", "pod", "process",
     "leader", "master", "primary", "coordinator", "peer", "replica", "quorum", "region", "shard",
     "tablet", "slot", "session", "channel", "pool", "reply", "response", "received", "request",
-    "header", "certificate", "credential", "token", "command", "method", "handler", "module", "class",
-    "driver", "script",
+    "header", "certificate", "credential", "token", "command", "method", "handler", "module",
+    "class", "driver", "script",
 })  # fmt: skip
 """A correct system lacks these during a fault, or a client lacks them before it asks for any data."""
 _CONNECTING: Final = frozenset(

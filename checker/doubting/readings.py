@@ -139,8 +139,8 @@ def _with_owners(case: Case, history: History) -> Iterator[Reading]:
         return (
             f"process {show(release.process)} released a lock ({place_of(release)}) that process "
             f"{show(acquire.process)} had acquired ({place_of(acquire)}). If only its holder may "
-            f"release the lock, {_consequence(verdict, case)}. Record the lock's owner in the field "
-            "`session` of every acquire and release"
+            f"release the lock, {_consequence(verdict, case)}. Record the lock's owner in the "
+            "field `session` of every acquire and release"
         )
 
     def owned(operations: Iterable[Operation]) -> Reading:

@@ -74,8 +74,9 @@ def with_all_exceptions(
             finding = f"and gong found no order that explains it ({strict.reason}). That may be"
         return (
             f"the object raised {raised}, {finding} a violation, such as a race, unless the "
-            "exception reports a timeout or a lost connection. If it does, declare that by deriving "
-            "its class from TimeoutError or ConnectionError, or by raising it from one of them"
+            "exception reports a timeout or a lost connection. If it does, declare that by "
+            "deriving its class from TimeoutError or ConnectionError, or by raising it from one "
+            "of them"
         )
 
     if doubted:

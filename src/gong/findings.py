@@ -111,7 +111,7 @@ class Kind(StrEnum):
     VIOLATION = "violation", _BOTH
     """The history violates its guarantee. In a declaration, this is any anomaly but a lost write."""
     NO_RESULT = "no result", _BOTH | Column.TOO_LITTLE
-    """No result could have been wrong, or no transaction read what another wrote."""
+    """No result depends on an update, or no transaction read what another wrote."""
     NO_SUCCESS = (
         "no success",
         _BOTH | Column.TOO_LITTLE | Column.QUIET | Column.EMPTY,
@@ -132,7 +132,8 @@ class Kind(StrEnum):
     INFERRED_MODEL = "inferred model", Column.CHECK
     """gong has chosen the model or the level, and the test may have promised another."""
     UNCHECKED_RESULT = "unchecked result", _BOTH
-    """The history has results for a method, but in your class that method returns nothing."""
+    """gong could not check some results: a method of your class returns nothing, for example, or the
+    numbers that a counter's adds returned are not its sums."""
     UNCHECKED_CALL = "unchecked call", _BOTH, "The method"
     """A test called an operation such as `delete` on a recorded client, and the model does not have
     it."""
@@ -144,9 +145,11 @@ class Kind(StrEnum):
     """A process that uses the clients' data has no operation of the model, or a worker has a
     recording of its own."""
     UNCLEAR_KEYS = "unclear keys", _BOTH
-    """Only some operations have a key, or it matters whether `7` and `"7"` are one key."""
+    """Only some operations have a key, or it matters whether `7` and `"7"` are one key, or whether
+    values are `[key value]` pairs."""
     UNRELIABLE_TIMES = "unreliable times", _BOTH
-    """The times come from two clocks, or are equal for most consecutive operations of a process."""
+    """The times come from two clocks, or are equal for most consecutive operations of a process, or a
+    violation rests on the order of calls with equal times."""
     TRUNCATED_FILE = "truncated file", Column.CHECK
     """The file is one list whose end is missing, or a torn last record could explain the violation."""
     AMBIGUOUS_ZERO = "ambiguous zero", Column.CHECK
