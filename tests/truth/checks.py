@@ -113,7 +113,10 @@ class Again:
         if self.shell.gong("convert", self.file, file, f"--to={to}").status == 0:
             header = [f"--{field}={self.first.json[field]}" for field in ("model", "consistency")]
             options = header + self.options if to == "jepsen-edn" else self.options
-            self.expect_same(self.shell.gong("check", file, *options), may_be_undecided=True)
+            other = self.shell.gong("check", file, *options)
+            if to == "jepsen-edn" and other.status == REFUSED:  # no field says that it has keys
+                other = self.shell.gong("check", file, *options, "--keyed")
+            self.expect_same(other, may_be_undecided=True)
 
     def certificate(self):
         proof = f"{self.name}.proof"

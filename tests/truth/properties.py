@@ -48,7 +48,7 @@ def _know_the_run(shell, run, answer, result, history):
     if run.workload not in REGISTERS:
         return
     if "known-failure" in run.options:
-        is_only_late = run.flaw == "lags" and run.options["faults"] == "none"
+        is_only_late = run.flaw in ("lags", "stale") and result["consistency"] == "linearizable"
         shell.expect(not is_only_late or status != FAILED, "accepted stale reads fail", answer)
     elif result["consistency"] == "linearizable" and (read := history.wrong_read()):
         shell.expect(status == FAILED, "a run with a wrong read does not fail", answer, str(read))

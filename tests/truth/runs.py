@@ -80,7 +80,7 @@ def draw_run(random: Random):
     if levels := guarantees(run.workload):
         optional["consistency"] = random.choice([each for each in levels if each != "mdl"])
     options |= {name: value for name, value in optional.items() if random.random() < 0.2}
-    if run.flaw and run.workload in REGISTERS and random.random() < 0.3:
+    if run.flaw and run.workload in REGISTERS and random.random() < 0.5:
         options["known-failure"] = "stale read"
     if run.has_stamps and "consistency" not in options and random.random() < 0.2:
         options["trust-stamps"] = None
@@ -96,6 +96,8 @@ def _faults(random, kinds, *sets):
 def _small(random):
     workload = random.choice(REGISTERS if random.random() < 0.35 else [*OBJECTS])
     flaw = random.choice((None, None, None, None, "drops", "drops", "lags", "forgets", "unsynced"))
+    if flaw == "lags" and (OBJECTS[workload] == "Queue" or workload == "unique-ids"):
+        flaw = None  # these have no reads
     nodes = random.choice((1, 1, 2, 3))
     kinds = PROCESS_FAULTS + DISK_FAULTS + (LINK_FAULTS if nodes > 2 else ())
     faults = {"forgets": "kill-all", "unsynced": "power-cut-all"}.get(flaw)

@@ -170,7 +170,8 @@ class Primary:
     def answer(self, line):
         """Return the result of a request, with its stamp."""
         f, arguments = json.loads(line)
-        if f not in READS:
+        is_read = f in READS or (f == "txn" and all(step[0] == "r" for step in arguments[0]))
+        if not is_read:
             self.log.write(line)
             if self.flaw != "unsynced":
                 os.fsync(self.log.fileno())
