@@ -33,7 +33,7 @@ class Opportunity(NamedTuple):
 def faults_due(run: PreparedRun) -> list[PlannedFault]:
     """Return the faults that begin within the time limit. A plan has more in reserve."""
     due = [fault for fault in run.plan if fault.start_s <= run.options.time_limit_s]
-    return due[: run.options.trials]
+    return due[: run.options.trials * len(run.kinds)] if run.options.trials else due
 
 
 def kills(run: PreparedRun) -> int:
@@ -54,6 +54,8 @@ def _requests(run: PreparedRun) -> float:
 def _seconds_of(run: PreparedRun, *kinds: str) -> float:
     """Return the kinds' part of the run. They choose their own moments, so the plan has no count."""
     due = faults_due(run)
+    if run.options.trials:  # such a run ends long before its time limit
+        return sum(fault.length_s for fault in due if fault.kind in kinds)
     return run.options.time_limit_s * _count(run, *kinds) / len(due) if due else 0
 
 

@@ -17,6 +17,7 @@ from gong.harness.cli.run_options import given_by
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.planning import faults
 from gong.harness.planning.costs import Costs
+from gong.harness.planning.essentials import essential_of, subject_of
 from gong.harness.planning.memory import with_injected
 from gong.harness.run import preparation
 from gong.harness.run.factories.adapter import Adapted
@@ -24,6 +25,7 @@ from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.result import RunResult
+from gong.harness.run.rows import Due, Row
 from gong.harness.search.rounds.owed import obligations_of
 from gong.harness.search.rounds.schedule import Rounds
 from gong.harness.search.tally import Tally
@@ -91,8 +93,9 @@ def _passed(run: PreparedRun, cost_factor: float) -> RunResult:
     seconds = options.time_limit_s
     operations = round((options.rate or 0) * seconds)
     if options.trials:
-        seconds = _TRIAL_S * options.trials
-        operations = _TRIAL_OPERATIONS * options.trials + round(1.5 * (options.drill_writes or 0))
+        trials = options.trials * len(run.kinds)  # the essentials are one trial of three faults
+        seconds = _TRIAL_S * trials
+        operations = _TRIAL_OPERATIONS * trials + round(1.5 * (options.drill_writes or 0))
     # A fault that chooses its own moments has far more entries in the plan than it can use.
     restarts = min(kills(run), round(_COSTS.restarts_per_s * seconds))
     work_s = _COSTS.of(
@@ -104,6 +107,7 @@ def _passed(run: PreparedRun, cost_factor: float) -> RunResult:
     return RunResult(
         outcome="passed",
         faults=dict(injected),
+        rows=[Row.done(Due.ESSENTIAL, subject_of(n)) for n in injected if essential_of(n)],
         choices=with_injected(dict(options.choices), injected),
         operations=operations,
         ok=operations,
