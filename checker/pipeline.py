@@ -23,7 +23,8 @@ def _run_stages(case: Case) -> Verdict:
     note_violation(is_found=False)
     with doubts.guarding(case):
         decision = case.within_limits(lambda: decide(validate(case)))
-        doubts.reject_false_violation(case, decision)
+        with _refusing():
+            doubts.reject_false_violation(case, decision)
         verdict, unshrunk = confirm(case, decision)
         with questioning(verdict):
             verdict = doubts.of_ignored_fields(case, verdict)
@@ -61,5 +62,9 @@ def questioning(verdict: Verdict) -> AbstractContextManager[None]:
     """Enclose a step that could change the outcome. A violation survives a bug in it, but a pass does not."""
     if not isinstance(verdict, NotLinearizable | Invalid):
         return nullcontext()
-    # Such a step may also refuse the input.
+    return _refusing()
+
+
+def _refusing() -> AbstractContextManager[None]:
+    """Enclose a step after a violation that may still refuse the input."""
     return optional("finish the check of the violation", CheckerError)

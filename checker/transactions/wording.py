@@ -6,6 +6,7 @@ from functools import cache
 from typing import Final
 
 from gong.checker.explain.explanation import Explanation, TimelineStep
+from gong.checker.explain.optional import optional
 from gong.checker.explain.wording.timeline import place
 from gong.checker.models.isolation import (
     CYCLES,
@@ -113,6 +114,27 @@ class Wording:
 
     def explain(self, name: str, example: ReadAnomaly | BadRow | Proof) -> TransactionAnomaly:
         """Return an example of an anomaly in words."""
+        with optional("explain the verdict"):
+            return self._in_words(name, example)
+        return self._without_words(name, example)  # type: ignore[unreachable]
+
+    def _without_words(
+        self, name: str, example: ReadAnomaly | BadRow | Proof
+    ) -> TransactionAnomaly:
+        if isinstance(example, ReadAnomaly):
+            numbers = [reader for reader, _ in example.reads]
+        elif isinstance(example, BadRow):
+            numbers = [example.reader]
+        else:
+            numbers = [edge.source for edge in example.cycles[0] if edge.source != NOBODY]
+        members = tuple(Member(self._operations[number], "") for number in sorted({*numbers}))
+        headline = f"{name}: a bug in gong has prevented the explanation."
+        explanation = Explanation(anomaly=name, headline=headline)
+        return TransactionAnomaly(
+            name=name, meaning=name, transactions=members, cycle=(), explanation=explanation
+        )
+
+    def _in_words(self, name: str, example: ReadAnomaly | BadRow | Proof) -> TransactionAnomaly:
         cycle: tuple[CycleStep, ...] = ()
         witnesses: dict[int, Member] = {}
         if isinstance(example, ReadAnomaly):

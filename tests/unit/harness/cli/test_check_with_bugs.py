@@ -16,6 +16,7 @@ OF_CHECK = [
     "gong.checker.stages.explanation._with_smaller_core",
     "gong.checker.stages.explanation._with_origin",
     "gong.checker.stages.doubts.of_class",
+    "gong.checker.stages.doubts.reject_false_violation",
     "gong.checker.stages.doubts.of_ignored_fields",
     "gong.checker.stages.doubts.of_recording",
     "gong.checker.formal._readings",
@@ -81,3 +82,16 @@ def test_a_history_does_not_pass_without_its_doubts(tmp_path, step, break_step, 
     assert caller(capsys)("check", path).code == 0
     break_step(step)
     assert caller(capsys)("check", path).code == 255
+
+
+@pytest.mark.parametrize("second", [[["r", "x", [7]]], [["r", "x", []]]], ids=["read", "cycle"])
+def test_an_anomaly_of_transactions_needs_no_words(tmp_path, second, break_step, capsys):
+    path, header = tmp_path / "history.jsonl", {"model": "txn-list-append"}
+    with Recorder(path, count(0, 10**6).__next__, header=header) as recorder:
+        for steps in [["append", "x", 1]], second, [["r", "x", [1]]]:
+            sent = [[f, key, None if f == "r" else value] for f, key, value in steps]
+            recorder.ok(recorder.invoke(0, "txn", sent), steps)
+    break_step("gong.checker.transactions.wording._timeline_step")
+    done = caller(capsys)("check", str(path), "--html", f"{path}.html")
+    assert (done.code, done.out.startswith("NOT strict-serializable")) == (1, True)
+    assert done.err.count("this is a bug in gong") == 1
