@@ -1,11 +1,13 @@
 """Split a list of guarantees, as in `--consistency A,B`, and combine their verdicts."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from gong.checker.errors import UnsupportedError
+from gong.checker.explain.optional import optional
 from gong.checker.model import Model
 from gong.checker.verdict import Undecided, Verdict
+from gong.findings import Kind
 
 OUTCOMES: Final = {False: "is violated", None: "is undecided", True: "holds"}
 """The words for each value of `holds`, from the worst to the best."""
@@ -19,6 +21,15 @@ def guarantees(model: Model, names: str | None) -> list[str]:
         if names is None or "," not in names:
             raise
     return [*dict.fromkeys(model.guarantee(name.strip()) for name in names.split(","))]
+
+
+def next_verdict(earlier: Mapping[str, Verdict], check: Callable[[], Verdict]) -> Verdict:
+    """Check a further guarantee. If an earlier one is violated, a bug in this check cannot lose that."""
+    if False not in map(holds, earlier.values()):
+        return check()
+    with optional("check a further guarantee"):
+        return check()
+    return Undecided("gong has a bug", doubt=Kind.INTERNAL_ERROR)
 
 
 def holds(verdict: Verdict) -> bool | None:

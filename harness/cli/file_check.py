@@ -25,7 +25,7 @@ from gong.checker import (
 from gong.checker.budget import Meter, meter_since
 from gong.checker.formal import case_of, check
 from gong.checker.input.faithful import trusting_recorder_of
-from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
+from gong.checker.input.guarantee_lists import OUTCOMES, holds, next_verdict, worst
 from gong.checker.input.keys import with_keys_for
 from gong.checker.linearizability.shrink.explaining import Explaining, explaining_with
 from gong.checker.pipeline import questioning
@@ -289,6 +289,11 @@ def _verdicts(
     if not (specified.inference or specified.others or may_be_doubted or history.other_reading):
         explaining.announce = partial(first_line.show, consistency=specified.consistency)
     verdicts: dict[str, Verdict] = {}
+
+    def decide(name: str) -> Verdict:
+        verdict = check(history, model, budget=budget, consistency=name, **options)
+        return explaining_lack(verdict, history, model)
+
     with (
         # The checks that such a model makes itself do not give its verdict.
         explaining_with(None if isinstance(model, GuaranteeModel) else explaining),
@@ -296,8 +301,7 @@ def _verdicts(
     ):
         for name in names:
             if not explaining.is_interrupted:
-                verdict = check(history, model, budget=budget, consistency=name, **options)
-                verdicts[name] = explaining_lack(verdict, history, model)
+                verdicts[name] = next_verdict(verdicts, partial(decide, name))
     for name in names[len(verdicts) :]:
         known = first_line.violation
         interrupted = Undecided(INTERRUPTED, doubt=Kind.NOT_CHECKED)

@@ -22,7 +22,14 @@ from gong.checker.budget import default_memory_limit_mb
 from gong.checker.doubting.coverage import without_success
 from gong.checker.doubting.survey import doubts_about
 from gong.checker.formal import check
-from gong.checker.input.guarantee_lists import OUTCOMES, guarantees, holds, rank, worst
+from gong.checker.input.guarantee_lists import (
+    OUTCOMES,
+    guarantees,
+    holds,
+    next_verdict,
+    rank,
+    worst,
+)
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
@@ -201,7 +208,11 @@ def _check_with_model(
     names = guarantees_of(options, history.header, model)
     budget = budget_of(options)
     with placeholders_as_values() as reads:
-        verdicts = {name: check_model(model, history, name, budget) for name in names}
+        verdicts: dict[str, Verdict] = {}
+        for name in names:
+            verdicts[name] = next_verdict(
+                verdicts, partial(check_model, model, history, name, budget)
+            )
         doubts: list[Finding] = []
         with surviving("look for doubts about the verdict"):
             for name, each in verdicts.items():

@@ -95,3 +95,10 @@ def test_an_anomaly_of_transactions_needs_no_words(tmp_path, second, break_step,
     done = caller(capsys)("check", str(path), "--html", f"{path}.html")
     assert (done.code, done.out.startswith("NOT strict-serializable")) == (1, True)
     assert done.err.count("this is a bug in gong") == 1
+
+
+def test_a_bug_in_the_check_of_a_further_guarantee_keeps_the_violation(stale, break_step, capsys):
+    break_step("gong.checker.causal.decide.Tally")
+    code, out, err = caller(capsys)("check", stale, "--consistency", "linearizable,causal")
+    assert (code, out.startswith("NOT linearizable")) == (1, True)
+    assert "could not check a further guarantee" in err
