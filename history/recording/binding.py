@@ -53,6 +53,7 @@ class Binding:
         self._own_default = None if own is None or own.default is own.empty else own.default
         if self._may_find_nothing and not parameters and key is not None:
             self._default_at = 1
+        self.has_default: Final = self._default_at is not None
         self.usual_count: Final = self._usual_count()
         """A call with this many arguments, all by position, has nothing but a key and the operation's values."""
 
@@ -65,9 +66,7 @@ class Binding:
 
     def default(self, args: Sequence[Any], kwargs: dict[str, Any]) -> object:
         """Return what this call returns if it finds nothing."""
-        if self._default_at is None:
-            return None
-        if len(args) > self._default_at:
+        if self._default_at is not None and len(args) > self._default_at:
             return args[self._default_at]
         return kwargs.get(DEFAULT, self._own_default)
 

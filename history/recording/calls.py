@@ -26,9 +26,9 @@ from gong.methods import signature_of
 Given = tuple[str | None, Role, Any]
 """An `Argument` whose value is not encoded."""
 
-_SCALARS: Final = frozenset({bool, int, float, str})
+SCALARS: Final = frozenset({bool, int, float, str})
 
-ATOMS: Final = _SCALARS | {type(None)}
+ATOMS: Final = SCALARS | {type(None)}
 """The types of the values that need no copy."""
 
 
@@ -95,7 +95,7 @@ class Signature:
         name, role, value = given
         if name in WAIT_PARAMETERS:
             return role == "default"
-        return role != "extra" and name not in self._optional and type(value) in _SCALARS
+        return role != "extra" and name not in self._optional and type(value) in SCALARS
 
 
 def arguments_of(given: Sequence[Given], *, is_copied: bool) -> tuple[Argument, ...]:
@@ -118,7 +118,7 @@ def _extra(kwargs: Mapping[str, Any]) -> list[Given]:
 
 def is_same(one: object, other: object) -> bool:
     """Whether two values are one object or equal scalars. This calls no `__eq__` of the user's."""
-    return one is other or (type(one) is type(other) and type(one) in _SCALARS and one == other)
+    return one is other or (type(one) is type(other) and type(one) in SCALARS and one == other)
 
 
 def listed(given: Sequence[Given]) -> list[Any]:

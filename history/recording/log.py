@@ -180,8 +180,8 @@ class CallLog:
         process = heappop(free) if free else self._callers.new_number()
         entry = Entry(call, process, value, key, free)
         entry.pycall = pycall
-        if method.binding is not None and call.output is None:
-            entry.default = method.binding.default(args, kwargs)
+        if method.default is not None:
+            entry.default = method.default(args, kwargs)
         if self.is_in_child:
             in_file = self._in_file.get(process, process)
             entry.invocation = self.own_recorder().invoke(

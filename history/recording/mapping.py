@@ -8,7 +8,15 @@ from msgspec import Struct
 from gong.history.event import Value
 from gong.history.python_calls import PythonCall
 from gong.history.recording.binding import ARGUMENTS, FIRST, Binding, take_key
-from gong.history.recording.calls import Given, Signature, arguments_of, is_same, listed, value_of
+from gong.history.recording.calls import (
+    SCALARS,
+    Given,
+    Signature,
+    arguments_of,
+    is_same,
+    listed,
+    value_of,
+)
 
 
 class Call(Struct, frozen=True):
@@ -72,8 +80,14 @@ class Method:
                 f"{names}); name one of them, or pass a function that computes the key"
             )
         is_built_in = call.f in ARGUMENTS and not self.is_for_class
-        self.binding: Final = Binding(name, call.f, call.key, signature) if is_built_in else None
-        self._usual_count = self.binding and self.binding.usual_count
+        self._binding = Binding(name, call.f, call.key, signature) if is_built_in else None
+        has_default = self._binding is not None and self._binding.has_default and not call.output
+        self.default: Final = self._binding.default if self._binding and has_default else None
+        """Returns what a call returns if it finds nothing, if the caller can choose that."""
+        self._usual_count = self._binding.usual_count if self._binding and not call.value else None
+        self._has_no_options = len(signature.parameters) == self._usual_count and all(
+            one.default is one.empty for one in signature.parameters.values()
+        )
         self._keeps_arguments = not isinstance(call, OperationCall)
 
     def invocation(
@@ -81,26 +95,46 @@ class Method:
     ) -> tuple[Value, Value, PythonCall | None]:
         """Return the key, the value, and what a class needs beyond the value."""
         call, key = self.call, self.call.key
-        is_bound = call.value is None or isinstance(key, str)
-        given = self._signature.bind(args, kwargs) if is_bound else []
+        has_named_key = isinstance(key, str)
+        if call.value is not None and not has_named_key:
+            return (
+                key(*args, **kwargs) if callable(key) else None,
+                call.value(*args, **kwargs),
+                None,
+            )
+        if len(args) != self._usual_count or kwargs:
+            return self._bound(args, kwargs)
+        # The usual call needs no binding.
+        pycall = None
+        if self._keeps_arguments and not (
+            self._has_no_options and SCALARS.issuperset(map(type, args))
+        ):
+            given = self._signature.bind(args, kwargs)
+            pycall = self._python_call(given[1:] if has_named_key else given)
+        if has_named_key:
+            return args[0], value_of(args[1:]), pycall
+        return key(*args) if callable(key) else None, value_of(args), pycall
+
+    def _bound(
+        self, args: tuple[Any, ...], kwargs: dict[str, Any]
+    ) -> tuple[Value, Value, PythonCall | None]:
+        call, key = self.call, self.call.key
+        given = self._signature.bind(args, kwargs)
         if isinstance(key, str):
             key = take_key(key, call.f, given)
         elif key is not None:
             key = key(*args, **kwargs)
         if call.value is not None:
             return key, call.value(*args, **kwargs), None
-        if len(args) == self._usual_count and not kwargs:
-            value = value_of(args[1:] if isinstance(call.key, str) else args)
-        else:
-            value = value_of(values := listed(given))
-            if self.binding is not None:
-                bound, unclear = self.binding.bound(given, key)
-                is_other = len(bound) != len(values) or not all(map(is_same, bound, values))
-                if is_other or unclear:
-                    arguments = arguments_of(given, is_copied=False)
-                    pycall = PythonCall(arguments=arguments, is_bound=is_other, unclear=unclear)
-                    return key, value_of(bound), pycall
-        return key, value, self._python_call(given)
+        values = listed(given)
+        if self._binding is not None:
+            bound, unclear = self._binding.bound(given, key)
+            is_other = len(bound) != len(values) or not all(map(is_same, bound, values))
+            if is_other or unclear:
+                arguments = arguments_of(given, is_copied=False)
+                pycall = PythonCall(arguments=arguments, is_bound=is_other, unclear=unclear)
+                return key, value_of(bound), pycall
+        return key, value_of(values), self._python_call(given)
 
     def _python_call(self, given: list[Given]) -> PythonCall | None:
         if self.is_for_class or (self._keeps_arguments and not self._signature.are_plain(given)):

@@ -37,7 +37,7 @@ from gong.history.recording.binding import FIRST
 from gong.history.recording.calls import ATOMS, PlainData, Signature
 from gong.history.recording.log import CallLog, Entry
 from gong.history.recording.mapping import BlockCall, Call, Method, MethodCall
-from gong.history.recording.stamps import Stamping
+from gong.history.recording.stamps import Stamping, enter_slot, leave_slot
 from gong.history.recording.unrecorded import Note, UnrecordedCalls
 from gong.history.recording.unseen import UnseenChanges
 from gong.history.typed_values import name_of_class
@@ -293,12 +293,14 @@ class Recording[T]:
         @wraps(method)
         def around(_: object, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401
             entry = self._log.begin(recorded, args, kwargs)
+            outer = enter_slot(entry)
             try:
-                with Stamping(entry):
-                    found = method(*args, **kwargs)
+                found = method(*args, **kwargs)
             except BaseException as error:
                 self._log.raised(entry, error)
                 raise
+            finally:
+                leave_slot(outer)
             # Some clients have plain methods that return a coroutine, which has not run yet. If it
             # is also an asynchronous context manager, leave it alone: wrapping it would break
             # `async with`.

@@ -39,6 +39,11 @@ def current_slot() -> StampSlot | None:
     return _current.get()
 
 
+enter_slot: Final = _current.set
+leave_slot: Final = _current.reset
+"""A call that cannot suspend may use these two, which are quicker than `Stamping`."""
+
+
 class Stamping:
     """Within this block, `set_stamp` fills the slot. Recording is too hot for a generator."""
 

@@ -4,6 +4,8 @@ import asyncio  # noqa: TID251 - its queue is recorded
 import collections
 import contextlib
 import enum
+import inspect
+import itertools
 import queue
 import re
 from typing import ClassVar
@@ -13,6 +15,7 @@ import pytest
 import gong
 from gong.checker import OperationError
 from gong.harness.testing.recording import SharedRecording
+from gong.history.recording.mapping import Method, OperationCall
 
 
 class Cache:
@@ -214,6 +217,23 @@ def test_a_model_of_the_user_s_gets_the_calls_as_they_were_made(record, tmp_path
     cache.get("y", 5)
     assert gong.check(recording, Expiring())
     assert gong.check(saved(recording, tmp_path), Expiring())
+
+
+@pytest.mark.parametrize("key", [None, "a", "b", lambda *args: args[:1]], ids=range(4))
+@pytest.mark.parametrize("kind", [gong.Call, OperationCall])
+def test_the_shortcut_for_usual_calls_agrees_with_binding(kind, key):
+    functions = [
+        lambda a, b: 0, lambda a, b=1: 0, lambda a, b, c=2, timeout=3: 0, lambda a, b, *c: 0,
+        lambda a, b, default=0: 0, lambda a=1, b=2, *, c=3: 0,
+    ]  # fmt: skip
+    for function, f in itertools.product(functions, ("get", "put", "cas")):
+        method = Method("method", function, kind(f, key=key))
+        for args in [(), (5,), (5, 6), (5, [6]), (5, 6, 7)]:
+            try:
+                inspect.signature(function).bind(*args)
+            except TypeError:
+                continue
+            assert method.invocation(args, {}) == method._bound(args, {}), (f, args)
 
 
 def test_an_optional_argument_is_the_value_if_there_is_no_other():
