@@ -18,6 +18,7 @@ from gong.checker.values import Value, token
 from gong.checker.verdict import Linearizable, Valid
 from gong.findings import Finding, Kind
 from gong.history import History, Operation, Outcome
+lazy from gong.checker.models.classes.model import class_model
 
 ATTEMPTS_MIN: Final = 10
 """If half of all requests fail, so many fail in a row once in a thousand histories."""
@@ -56,7 +57,7 @@ def without_result(case: Case, history: History, verdict: Linearizable | Valid) 
         return _without_reads(history, model)
     try:
         with limited(Meter(case.meter.budget)), guarding(case):
-            if has_evidence(history, model, verdict):
+            if _returns_object_again(history, model) or has_evidence(history, model, verdict):
                 return None
     except LimitReached as why:
         return Finding.doubt(
@@ -67,6 +68,14 @@ def without_result(case: Case, history: History, verdict: Linearizable | Valid) 
         "no result depends on an update, so a system that discards all updates would pass too. "
         "Check that the history has updates, and that later reads use the same keys",
     )
+
+
+def _returns_object_again(history: History, model: Model) -> bool:
+    """A registry that discards its updates would create a new object each time, with the same attributes."""
+    if is_built_in(model) or class_model(model) is None:
+        return False
+    numbers = [n for o in history.operations if o.pycall for n in {*(o.pycall.objects or ())} if n]
+    return len(set(numbers)) < len(numbers)
 
 
 def _without_reads(history: History, model: Model) -> Finding | None:

@@ -8,6 +8,7 @@ import pytest
 
 import gong
 from gong.checker import OperationError
+from gong.checker.doubting.dependence import OPERATIONS_MIN
 
 
 class Session:
@@ -80,6 +81,15 @@ def test_a_registry_must_hand_out_one_object_for_a_name(make, is_own_class, monk
     explanation = gong.check(recording, gong.model_of(kind)).counterexample.explanation
     assert "object #4" in explanation
     assert "object #5" in explanation
+
+
+@pytest.mark.medium
+def test_an_object_that_is_returned_again_shows_that_it_was_stored():
+    kind = registry_of(Plain)
+    recording = gong.record(kind(), kind)
+    for name in "ab" * OPERATIONS_MIN:
+        recording.object.get(name)
+    assert gong.check(recording, gong.model_of(kind))
 
 
 def test_a_saved_recording_keeps_the_identities(monkeypatch, tmp_path):
