@@ -6,6 +6,7 @@ import pytest
 from msgspec import structs
 
 from gong.findings import Finding, Kind
+from gong.harness.cluster.disk.notes import FILES
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
 from gong.harness.planning.options import RunOptions
@@ -29,7 +30,8 @@ def judged(tmp_path):
         stats = FaultStats(counts, effects=dict.fromkeys(faults, effects), traits=KINDS)
         stats.survey.maintained.update(options.pop("maintained", ()))
         failed, remarks = options.pop("failed_maintenance", {}), Remarks()
-        remarks.unreached_files += options.pop("unreached", ())
+        for text in options.pop("unreached", ()):
+            remarks.findings.append(Finding.doubt(Kind.FAULT_GAP, text, FILES))
         if error:
             stats.errors[faults[0]] = [error]
         run = prepared(RunOptions(seed=1, **{"faults": ("all",), **options}))
