@@ -5,7 +5,7 @@ from pathlib import Path
 from textwrap import indent
 from typing import Any, Final, NamedTuple
 
-from gong.findings import Column, Finding, Kind, Level
+from gong.findings import Column, Finding, Kind, Level, Outcome
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import FileReport, InRunDirectory
 lazy from gong.harness.run.result import RunResult
@@ -77,7 +77,8 @@ def _outcome_of(path: Path, *, keeps_violation: bool) -> _RunOutcome | None:
     if result.outcome == "failed":  # what a failed run has left untested is beside the point
         deciding = [each for each in deciding if each.level is not Level.INCONCLUSIVE]
     others = [each for each in deciding if not _is_of_history(each)]
-    outcome, reason = result.outcome, result.reason or ""
+    outcome: Outcome = result.outcome
+    reason = result.reason or ""
     if result.counterexample and (keeps_violation or not others):
         reason = f"its check found that the history is not {result.violated or result.consistency}"
     elif others and others[0] is not deciding[0]:

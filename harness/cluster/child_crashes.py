@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 from gong.harness.cluster.fatal_signals import record_crash_of_child
 
 _LOOK_MS: Final = 50
-"""A look at some hundred processes takes a few tenths of a millisecond."""
+"""A look at a hundred processes takes up to a millisecond."""
 _WATCHED_MAX: Final = 200
 """The clients need descriptors too, and a process often has only 1,024."""
 _PIDFD_OPEN: Final = 434
@@ -97,6 +97,8 @@ class ChildWatcher:
     def _look(self) -> None:
         alive = {int(name) for name in os.listdir("/proc") if name.isdigit()}  # noqa: PTH208
         keepers, known = self._keepers(), self._parents
+        if alive == known.keys() and keepers.keys() == self._has_main:
+            return
         self._seen &= alive
         self._has_main &= keepers.keys()
         # An orphan has a new parent.
