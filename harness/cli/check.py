@@ -77,9 +77,9 @@ Examples:
   gong check store
   gong check --model cas-register --initial 0 --time-limit 60 history.jsonl
 \b
-Exit status: 0 passed, 1 the guarantee is violated, 2 undecided, 254 invalid
-arguments or input. With several files, the status is the worst one, in the
-order 254, 1, 2, 0.
+Exit status: 0 passed, 1 the guarantee is violated or the run has failed in
+another way, 2 undecided, 254 invalid arguments or input. With several files,
+the status is the worst one, in the order 254, 1, 2, 0.
 """
 
 _MODEL: Final = single_option(

@@ -41,7 +41,8 @@ _OF_A_LIBRARY: Final = re.compile(
     r"^[\w.]*(Timeout|Disconnected|DeadlineExceeded|AdminShutdown|CannotConnectNow|StreamLost"
     r"|(Broken|Closed)Resource|ClientOS)\w*(:|$)|^http(x|core)\.(Read|Write|RemoteProtocol)Error"
     r"|(?i:timed out|i/o timeout|deadline exceeded|socket hang up|(other side|socket) closed"
-    r"|(closed the|lost|bad|terminating|closed network) connection|server (has gone away|disconnected)"
+    r"|(closed the|lost|bad|terminating|closed network) connection"
+    r"|server (has gone away|disconnected)"
     r"|connection (is |was |has been )?(closed|lost|terminated|failed|aborted|timeout)"
     r"|database system is (starting up|shutting down|in recovery|not yet accepting))"
 )

@@ -64,8 +64,8 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
     elif read := _unreadable_value(unchecked, refusals, run.timeline.faults):
         reply = str(read.error).removeprefix(_PREFIX)
         text = (
-            "a read got a reply that is no error, but has no value that the client can read, so the "
-            f"value may be corrupt\n    {read.node or 'It'} replied {reply!r:.100} (line "
+            "a read got a reply that is no error, but has no value that the client can read, so "
+            f"the value may be corrupt\n    {read.node or 'It'} replied {reply!r:.100} (line "
             f"{read.line}).\n    If that is a value, let FOUND match it, so that gong checks it. "
             "If it is a refusal, raise OSError for it in `get`."
         )
