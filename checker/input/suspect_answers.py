@@ -140,9 +140,13 @@ def _may_be_ambiguous(columns: Columns, *, has_objects: bool) -> bool:
 
 def is_sentinel(value: Value) -> bool:
     """Whether the value is a non-string placeholder for "no value", such as -1."""
-    if isinstance(value, Enum | sentinel) or type(value) is object:
+    if _is_python_sentinel(value):
         return True
     return any(type(value) is type(sign) and value == sign for sign in _SENTINELS)
+
+
+def _is_python_sentinel(value: Value) -> bool:
+    return isinstance(value, Enum | sentinel) or type(value) is object
 
 
 def reject_sentinel_values(history: History | list[Operation], model: Model) -> None:
@@ -252,6 +256,12 @@ def reject_placeholder(read: Operation) -> None:
             f"{place_of(read)}: a cas replaced {show(read.value[0])}, which was never written. If "
             "that stands for an absent key, record the old value as null; if it is the initial "
             "value, pass --initial"
+        )
+    if _is_python_sentinel(read.output):
+        raise OperationError(
+            f"{place_of(read)}: {read.f} returned {show(read.output)}, which was never written. If "
+            "it stands for a missing value, give the method's gong.Call an `output`, such as "
+            "lambda found: None if found is MISSING else found"
         )
     word = read.output if isinstance(read.output, str) else show(read.output)
     raise OperationError(

@@ -44,6 +44,7 @@ from gong.harness.errors import as_input_error
 from gong.history import History
 from gong.history.errors import OF_TORN_END
 from gong.history.memory import MemoryLimitReached, memory_limited
+from gong.history.python_calls import UNRECORDED
 
 INTERRUPTED: Final = "Ctrl-C ended the check"
 
@@ -218,7 +219,8 @@ def _with_notes(checked: Checked, concluded: Verdict, remarks: Remarks) -> Check
 def _may_be_overruled(history: History) -> bool:
     """The stored result of a run outranks a violation in its masked history, and so do some doubts."""
     is_torn = any(isinstance(each, OF_TORN_END) for each in history.warnings)
-    return is_torn or "masked" in history.header or any(each.invalidates for each in history.doubts)
+    is_marked = "masked" in history.header or UNRECORDED in history.header
+    return is_torn or is_marked or any(each.invalidates for each in history.doubts)
 
 
 def _of_files(history: History, files: Sequence[str]) -> dict[str, Any]:

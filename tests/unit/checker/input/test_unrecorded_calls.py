@@ -10,6 +10,7 @@ import pytest
 import trio
 
 import gong
+from gong.harness import cli
 from gong.harness.testing.recording import SharedRecording
 from gong.history.formats.merge import merge_histories
 
@@ -99,6 +100,14 @@ def test_a_call_that_could_have_changed_the_key_leaves_a_violation_undecided(nam
 )
 def test_what_cannot_have_changed_the_key_hides_no_violation(call):
     assert gong.check(losing_x(call), "kv").outcome == "failed"
+
+
+@pytest.mark.medium
+def test_the_command_does_not_announce_such_a_violation(tmp_path, capsys):
+    losing_x(lambda client: client.evict("x")).save(path := tmp_path / "history.jsonl")
+    with pytest.raises(SystemExit, match="2"):
+        cli.main(["check", str(path), "--model", "kv"])
+    assert capsys.readouterr().out.lower().startswith("undecided")
 
 
 def test_a_later_call_hides_no_violation():

@@ -128,7 +128,7 @@ def test_a_sentinel_convicts_nothing(missing):
 
     recording, cache = by_fixture(Own())
     cache.get("x")
-    with pytest.raises(OperationError, match="missing value"):
+    with pytest.raises(OperationError, match=r"gong\.Call an `output`"):
         gong.check(recording, "kv")
 
 
