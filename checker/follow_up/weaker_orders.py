@@ -71,6 +71,8 @@ def with_weaker_orders(
             StepError, VariantError
         ):  # the model need not expect orders that contradict real time
             kept = _is_sequential(judged, model.reading(judged), meter, engine)
+    if kept and not is_built_in(model) and any(o.pycall and o.pycall.objects for o in operations):
+        kept = None  # that search has not compared the identities of the results
     return replace(verdict, also={**verdict.also, "sequential": kept})
 
 

@@ -159,7 +159,8 @@ class Identities:
         caveat = (
             "Results with different numbers are different objects, whose attributes may be equal."
         )
-        return replace(found, counterexample=example, caveat=caveat)
+        statistics = self._passed.statistics
+        return replace(found, counterexample=example, statistics=statistics, caveat=caveat)
 
     def doubt(self, recheck: Recheck) -> Finding | None:
         """Return the doubt about a pass for which gong has no order in which the identities fit."""

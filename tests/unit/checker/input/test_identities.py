@@ -9,6 +9,7 @@ import pytest
 import gong
 from gong.checker import OperationError
 from gong.checker.doubting.dependence import OPERATIONS_MIN
+from gong.checker.follow_up.weaker_orders import with_weaker_orders
 
 
 class Session:
@@ -97,7 +98,10 @@ def test_a_saved_recording_keeps_the_identities(monkeypatch, tmp_path):
     recording = gong.record(kind(), kind)
     race(recording, monkeypatch, "a")
     recording.save(tmp_path / "history.cbor")
-    assert not gong.check(gong.load(tmp_path / "history.cbor"), gong.model_of(kind))
+    history, model = gong.load(tmp_path / "history.cbor"), gong.model_of(kind)
+    verdict = gong.check(history, model)
+    assert (verdict.outcome, verdict.statistics.ok) == ("failed", 2)
+    assert not with_weaker_orders(history.operations, verdict, model).also["sequential"]
 
 
 def test_a_plain_object_stands_for_any_lock_even_while_that_is_held():
