@@ -8,17 +8,22 @@ would reach the replica one by one, and each would cost a slot and a sync of its
 
 import os
 import threading
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from contextvars import Context, copy_context
 from types import TracebackType
-from typing import Any
+from typing import Any, Final
 
 import outcome
 import trio
 
 from gong.node.bridge.callers import BlockingSignal, Caller, Signal
+
+_PAUSE_S: Final = 0.00005
+_PAUSES_MAX: Final = 10
+"""How long, and how often, Trio sleeps for more jobs from the callers that it has just woken."""
 
 _opener = trio.lowlevel.RunVar[Context]("opener")
 
@@ -104,6 +109,8 @@ class TrioThread:
         self._submitted: deque[Job | CallbackJob] = deque()
         self._is_woken = False
         self._finished: list[Signal] = []
+        self._expected = 0
+        """The number of callers that were last woken together, until the next jobs are started."""
         self._failure: BaseException | None = None
         self._traceback: TracebackType | None = None
 
@@ -183,8 +190,19 @@ class TrioThread:
             raise RuntimeError(f"the {self._name} was opened before a fork; open it afterwards")
 
     def _wake(self) -> None:
-        if not self.post(self._spawn_submitted):
+        if not self.post(self._gather_submitted):
             self._spawn_submitted()
+
+    def _gather_submitted(self) -> None:
+        """Let threads that call in a loop have the GIL first, or each batch would split in two."""
+        expected, self._expected = self._expected, 0
+        for _ in range(_PAUSES_MAX):
+            if not 0 < (before := len(self._submitted)) < expected:
+                break
+            time.sleep(_PAUSE_S)
+            if len(self._submitted) == before:
+                break
+        self._spawn_submitted()
 
     def _spawn_submitted(self) -> None:
         self._is_woken = False
@@ -240,6 +258,7 @@ class TrioThread:
 
     def _wake_finished(self) -> None:
         finished, self._finished = self._finished, []
+        self._expected = len(finished)
         self.caller.set_all(finished)
 
     def _why_ended(self, usual: Exception) -> BaseException:
