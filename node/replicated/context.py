@@ -8,7 +8,6 @@ results, so that rule holds until the log says otherwise; see `offers`.
 """
 
 import decimal
-import sys
 from collections.abc import Callable
 from contextvars import Context, ContextVar, copy_context
 from operator import attrgetter
@@ -25,6 +24,7 @@ class MethodContext:
     def __init__(self, opener: Context | None = None) -> None:
         self._context = copy_context() if opener is None else opener.copy()
         self._context.run(_detach_decimal)
+        self._described = decimal.Context(), ""
 
     def run[T](self, work: Callable[..., T], *arguments: Any) -> T:  # noqa: ANN401
         """Run a method. As in plain Python, the next one sees the variables that it sets."""
@@ -39,9 +39,12 @@ class MethodContext:
         return self._context.get(variable)
 
     def decimal_settings(self) -> str:
-        """Describe the methods' decimal context, apart from its flags. Equal texts are identical."""
-        it = self.run_aside(decimal.getcontext)
-        return sys.intern(f"{_settings_of(it)} {it.traps}")
+        """Describe the methods' decimal context, apart from its flags. This is quick if it is as before."""
+        now = self.run_aside(decimal.getcontext)
+        before, text = self._described
+        if _settings_of(now) != _settings_of(before) or now.traps != before.traps or not text:
+            self._described = now.copy(), (text := f"{_settings_of(now)} {now.traps}")
+        return text
 
     def construct(self, kind: type) -> object:
         """Create the initial object. What the constructor sets also holds for the calls of 0.11.0."""

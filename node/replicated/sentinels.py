@@ -6,11 +6,15 @@ alike, so no comparison could notice that.
 
 from collections.abc import Iterable
 from copy import copy
-from types import ModuleType
+from importlib.machinery import ModuleSpec
+from types import GetSetDescriptorType, MemberDescriptorType, ModuleType, NoneType
 from typing import Final
 
 from gong.introspection.parts import attributes_of
-from gong.outside_state import OutsideState
+from gong.outside_state import Reachable
+
+_OF_MODULES: Final = (ModuleType, ModuleSpec, GetSetDescriptorType, MemberDescriptorType, NoneType)
+"""Most namespaces have these, and none is a label."""
 
 
 class SentinelName(str):
@@ -23,15 +27,15 @@ class Sentinels:
     """The sentinels that the methods of a class can reach. A change of one is reported."""
 
     def __init__(self, root: type, spaces: Iterable[type | ModuleType]) -> None:
-        outside = OutsideState(root, is_restorable=False)
-        reached = {id(value): value for value in outside.objects}
         self.by_name: Final[dict[str, object]] = {}
         self._names: dict[int, SentinelName] = {}
-        for space in spaces:
-            for name, value in list(vars(space).items()):
-                is_sentinel = id(value) in reached and _is_only_a_label(value)
-                if is_sentinel and self.by_name.setdefault(name, value) is value:
-                    self._names.setdefault(id(value), SentinelName(name))
+        members = (member for space in spaces for member in list(vars(space).items()))
+        labels = [(name, value) for name, value in members if _may_be_a_label(value)]
+        reached = set(map(id, Reachable(root).objects())) if labels else set()
+        for name, value in labels:
+            is_sentinel = id(value) in reached and _is_only_a_label(value)
+            if is_sentinel and self.by_name.setdefault(name, value) is value:
+                self._names.setdefault(id(value), SentinelName(name))
         self.kinds: Final = frozenset(map(type, self.by_name.values()))
 
     def marked(self, value: object) -> object:
@@ -45,13 +49,21 @@ class Sentinels:
         return self.marked(value)
 
 
-def _is_only_a_label(value: object) -> bool:
-    """Whether a value is compared by identity, and visibly has no state but strings."""
+def _may_be_a_label(value: object) -> bool:
+    """Whether a value is compared by identity. This spares most classes a walk through their tables."""
     kind = type(value)
     if kind in (object, sentinel):
         return True
-    if kind.__eq__ is not object.__eq__ or kind.__base__ is not object or callable(value):
+    if kind in _OF_MODULES or kind.__base__ is not object or callable(value):
         return False
+    return kind.__eq__ is object.__eq__
+
+
+def _is_only_a_label(value: object) -> bool:
+    """Whether a value that `_may_be_a_label` visibly has no state but strings."""
+    kind = type(value)
+    if kind in (object, sentinel):
+        return True
     try:
         object.__new__(kind)
     except TypeError:  # it is written in C

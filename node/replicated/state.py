@@ -40,7 +40,7 @@ from gong.node.replicated.variables import Variables
 from gong.node.replicated.watch.reach import Reach
 from gong.node.state_machine.digest import DIGESTS, hashed
 from gong.node.state_machine.snapshot import PIECE_BYTES
-from gong.outside_state import OutsideState
+from gong.outside_state import Reachable
 
 FORMAT: Final = b"gong-object 1"
 """The first piece of a snapshot."""
@@ -59,7 +59,6 @@ _SHORTAGE: Final = "shortage"
 _RELEASES: Final = "releases"
 """The note that says which release is in force."""
 
-_outside_state_of = cache(partial(OutsideState, is_restorable=False))
 _reach_of = cache(Reach)
 """A class attribute outlives a member. One that is opened again must not take its data for a constant."""
 
@@ -84,11 +83,11 @@ class ObjectState:
     ) -> None:
         self._calls = calls
         self._context = context or MethodContext()
-        outside = _outside_state_of(calls.kind)
+        classes, constants = _constants_of(calls.kind)
         caches.watch(kind for _, kind in calls.classes.items())
-        for kind in outside.classes:
+        for kind in classes:
             calls.classes.note_caches(kind)
-        self._encoder = Encoder(calls.classes, outside.objects)
+        self._encoder = Encoder(calls.classes, constants)
         reach = _reach_of(calls.kind)
         self.variables: Final = Variables(reach, declared_caches, self._encoder, self._context)
         self.offers: Final = Offers(calls, release, roster)
@@ -500,6 +499,13 @@ class ObjectState:
         self.releases.restore(notes.get(_RELEASES, b""))
         self._empty_caches()  # they would take an equal instance for the one that was replaced
         self.alarm = ""
+
+
+@cache
+def _constants_of(kind: type) -> tuple[list[type], list[object]]:
+    """Return the classes and the objects that the methods name, as they were before the first call."""
+    reachable = Reachable(kind)
+    return reachable.classes, reachable.objects()
 
 
 def _parts(attributes: Iterable[str], methods: Iterable[str]) -> list[str]:

@@ -5,7 +5,7 @@ closure, or a mutable default argument. `OutsideState` finds those that the meth
 and compares their contents with what they were at first.
 
 A change that the checker overlooks shows in a wrong result. A replica would lose data instead, so it
-has a more thorough watch of its own, and takes only its `objects` and `classes` from here.
+has a more thorough watch of its own, and uses only `Reachable`.
 
 Only the user's own code is searched, so a logger, a metric or a library's cache may change. Files,
 clocks and names that are computed at run time are not observed.
@@ -19,6 +19,8 @@ from contextlib import suppress
 from enum import Enum
 from functools import cache, lru_cache, partial
 from gc import get_referents
+from itertools import compress
+from operator import not_
 from types import CellType, CodeType, FunctionType, MethodWrapperType, ModuleType, SimpleNamespace
 from typing import Any, Final
 
@@ -47,64 +49,42 @@ _Variable = tuple[str, Callable[[], object], _Undo]
 """The words for a variable, and the functions that read it and that reset it."""
 
 
-class OutsideState:
-    """The state outside the instances of `kind`, as it is now. Create this before the first call."""
+class Reachable:
+    """The user's classes and variables that the methods of `kind` can reach by name."""
 
-    def __init__(self, kind: type, *, is_restorable: bool = True) -> None:
-        """`restore` needs `is_restorable`, which keeps a copy of each container."""
-        self._is_restorable = is_restorable
+    def __init__(self, kind: type) -> None:
         self._package = package_of(kind.__module__)
         self._is_own_module: dict[str, bool] = {}
-        self._classes: list[type] = []
+        self.classes: Final[list[type]] = []
         self._variables: dict[str, Callable[[], object]] = {}
         """A function that reads each variable, by the words for it."""
         self._undo: dict[str, list[_Undo]] = {}
         """What gives each variable and class attribute its first value and contents again."""
         self._searched: dict[int, object] = {}
         self._search(kind)
-        self._alive: list[object] = []
-        """What `_first` knows by its identity, which must not be reused."""
-        self._first = self._contents(self._alive, is_first=True)
-        self._size = len(self._classes) + sum(map(len, self._first.values()))
-        self._calls = Counter[str]()
-        self._calls_since_comparison = 0
 
-    @property
     def objects(self) -> list[object]:
-        """The objects of which this state consisted at first, apart from numbers and strings."""
-        return self._alive
+        """Return the objects in the variables and class attributes, apart from numbers and strings."""
+        level = [value for _, _, value in self._attributes().values()]
+        level += (read() for read in self._variables.values())
+        found: dict[int, object] = {}
+        while level:
+            are_atoms = map(ATOMS.__contains__, map(type, level))
+            others, level = list(compress(level, map(not_, are_atoms))), []
+            for one in others:
+                if id(one) not in found:
+                    found[id(one)] = one
+                    level += self._parts(one) or ()
+        return list(found.values())
 
-    @property
-    def classes(self) -> list[type]:
-        """The user's classes that the methods can reach."""
-        return self._classes
-
-    def changed(self) -> str | None:
-        """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
-        return next(iter(self.changes()), None)
-
-    def changes(self) -> list[str]:
-        """Return everything that has changed."""
-        self._calls_since_comparison = 0
-        now = self._contents([])
-        return [name for name in self._first | now if self._first.get(name) != now.get(name)]
-
-    def restore(self, names: Iterable[str]) -> None:
-        """Undo the changes of these things, in place. An `itertools.count` cannot go back."""
-        for name in names:
-            for undo in self._undo.get(name, ()):
-                undo()
-
-    def after_call(self, method: str) -> str | None:
-        """Like `changed`, but after a method's first calls it compares only now and then.
-
-        The average cost of a call is then constant, even if the methods name a large table.
-        """
-        self._calls[method] += 1
-        self._calls_since_comparison += 1
-        if self._calls[method] <= _FIRST_CALLS or self._calls_since_comparison >= self._size:
-            return self.changed()
-        return None
+    def _attributes(self) -> dict[str, tuple[type, str, object]]:
+        return {
+            f"the class attribute {kind.__qualname__}.{name}": (kind, name, value)
+            for kind in self.classes
+            for name, value in list(vars(kind).items())
+            # Python and libraries keep caches under names such as `__slotnames__`.
+            if not name.startswith("__") and not _is_plain_function(value)
+        }
 
     def _is_own(self, module: object) -> bool:
         """Whether a module is in the project, or in the installed package that defines the class."""
@@ -121,15 +101,14 @@ class OutsideState:
             value = left.pop()
             if id(value) not in self._searched:
                 self._searched[id(value)] = value
-                with suppress(
-                    Exception
-                ):  # `isinstance` makes a proxy load its target, which may fail
+                # `isinstance` makes a proxy load its target, which may fail.
+                with suppress(Exception):
                     left += self._reached_from(value)
 
     def _reached_from(self, value: object) -> Iterator[object]:
         if isinstance(value, type):
             if self._is_own(value.__module__) and not issubclass(value, Enum):
-                self._classes.append(value)
+                self.classes.append(value)
                 yield from list(vars(value).values())
             yield from value.__bases__
         elif isinstance(value, DESCRIPTORS):
@@ -163,22 +142,78 @@ class OutsideState:
             defaults = function.__defaults__, function.__kwdefaults__
             yield f"a default argument of {owner}", lambda: defaults, lambda: None
 
+    def _parts(self, value: Any) -> list[object] | None:  # noqa: ANN401 - any value
+        """Return what a value contains, or None if only its identity is compared."""
+        kind = type(value)
+        if issubclass(kind, (dict, frozendict)):
+            base: Any = dict if issubclass(kind, dict) else frozendict
+            return [*base.keys(value), *base.values(value)]
+        if issubclass(kind, (list, tuple, set, frozenset, deque, bytearray)):
+            return _items_of(value)
+        if kind in _PARTS:
+            return _PARTS[kind](value)
+        if kind.__module__ == "random" and kind.__name__ == "Random":
+            return [hash(value.getstate()[1])]
+        if kind is FunctionType:
+            return [id(value), vars(value)] if self._is_own(value.__module__) else None
+        is_record = issubclass(kind, (SimpleNamespace, UserDict, UserList))
+        if issubclass(kind, (type, Enum)) or not (is_record or self._is_own(kind.__module__)):
+            return None
+        with suppress(TypeError):  # an object of an extension type
+            state = object.__getstate__(value)
+            slots = state[1] if isinstance(state, tuple) else None
+            return [slots, getattr(value, "__dict__", None)]
+        return None
+
+
+class OutsideState(Reachable):
+    """The state outside the instances of `kind`, as it is now. Create this before the first call."""
+
+    def __init__(self, kind: type) -> None:
+        super().__init__(kind)
+        self._alive: list[object] = []
+        """What `_first` knows by its identity, which must not be reused."""
+        self._first = self._contents(self._alive, is_first=True)
+        self._size = len(self.classes) + sum(map(len, self._first.values()))
+        self._calls = Counter[str]()
+        self._calls_since_comparison = 0
+
+    def changed(self) -> str | None:
+        """Return the first thing that has changed, such as `the class attribute Seats.taken`."""
+        return next(iter(self.changes()), None)
+
+    def changes(self) -> list[str]:
+        """Return everything that has changed."""
+        self._calls_since_comparison = 0
+        now = self._contents([])
+        return [name for name in self._first | now if self._first.get(name) != now.get(name)]
+
+    def restore(self, names: Iterable[str]) -> None:
+        """Undo the changes of these things, in place. An `itertools.count` cannot go back."""
+        for name in names:
+            for undo in self._undo.get(name, ()):
+                undo()
+
+    def after_call(self, method: str) -> str | None:
+        """Like `changed`, but after a method's first calls it compares only now and then.
+
+        The average cost of a call is then constant, even if the methods name a large table.
+        """
+        self._calls[method] += 1
+        self._calls_since_comparison += 1
+        if self._calls[method] <= _FIRST_CALLS or self._calls_since_comparison >= self._size:
+            return self.changed()
+        return None
+
     def _contents(self, alive: list[object], *, is_first: bool = False) -> dict[str, list[object]]:
-        attributes = {
-            f"the class attribute {kind.__qualname__}.{name}": (kind, name, value)
-            for kind in self._classes
-            for name, value in list(vars(kind).items())
-            # Python and libraries keep caches under names such as `__slotnames__`.
-            if not name.startswith("__") and not _is_plain_function(value)
-        }
+        attributes = self._attributes()
         for words, (kind, name, value) in attributes.items():
             undo = partial(_assign, kind, name, value if is_first else _ABSENT)
             self._undo.setdefault(words, [undo])
         values = {words: value for words, (_, _, value) in attributes.items()}
         values |= {name: read() for name, read in self._variables.items()}
-        keeps_copies = is_first and self._is_restorable
         return {
-            name: self._flattened(value, alive, self._undo[name] if keeps_copies else None)
+            name: self._flattened(value, alive, self._undo[name] if is_first else None)
             for name, value in values.items()
         }
 
@@ -207,29 +242,6 @@ class OutsideState:
             found.append(id(one) if parts is None else (id(type(one)), len(parts)))
             left += parts or ()
         return found
-
-    def _parts(self, value: Any) -> list[object] | None:  # noqa: ANN401 - any value
-        """Return what a value contains, or None if only its identity is compared."""
-        kind = type(value)
-        if issubclass(kind, (dict, frozendict)):
-            base: Any = dict if issubclass(kind, dict) else frozendict
-            return [*base.keys(value), *base.values(value)]
-        if issubclass(kind, (list, tuple, set, frozenset, deque, bytearray)):
-            return _items_of(value)
-        if kind in _PARTS:
-            return _PARTS[kind](value)
-        if kind.__module__ == "random" and kind.__name__ == "Random":
-            return [hash(value.getstate()[1])]
-        if kind is FunctionType:
-            return [id(value), vars(value)] if self._is_own(value.__module__) else None
-        is_record = issubclass(kind, (SimpleNamespace, UserDict, UserList))
-        if issubclass(kind, (type, Enum)) or not (is_record or self._is_own(kind.__module__)):
-            return None
-        with suppress(TypeError):  # an object of an extension type
-            state = object.__getstate__(value)
-            slots = state[1] if isinstance(state, tuple) else None
-            return [slots, getattr(value, "__dict__", None)]
-        return None
 
 
 @cache
