@@ -89,7 +89,7 @@ PLACES = {
     ),
     "cached closure": (
         "make",
-        "import functools\n@functools.cache\ndef make():\n  seen = []\n  return lambda: seen.append(1)",
+        "import functools as f\nmake = f.cache(lambda: (seen := []) or (lambda: seen.append(1)))",
         "make()()",
     ),
     "result in cachetools": (
@@ -99,7 +99,7 @@ PLACES = {
     ),
     "cached property": (
         "BOX",
-        "import functools\nclass Box:\n  seen = functools.cached_property(lambda _: [])\nBOX = Box()",
+        "import functools as f\nclass Box: seen = f.cached_property(lambda _: [])\nBOX = Box()",
         "BOX.seen.append(key)",
     ),
     "one of two closures": (
