@@ -27,9 +27,10 @@ def next_verdict(earlier: Mapping[str, Verdict], check: Callable[[], Verdict]) -
     """Check a further guarantee. If an earlier one is violated, a bug in this check cannot lose that."""
     if False not in map(holds, earlier.values()):
         return check()
+    verdict: Verdict = Undecided("gong has a bug", doubt=Kind.INTERNAL_ERROR)
     with optional("check a further guarantee"):
-        return check()
-    return Undecided("gong has a bug", doubt=Kind.INTERNAL_ERROR)
+        verdict = check()
+    return verdict  # noqa: RET504 - the block may end early
 
 
 def holds(verdict: Verdict) -> bool | None:

@@ -195,16 +195,18 @@ def check_files(
         with questioning(verdict):
             concluded = acceptance.concluded(concluded, case_for)
         evidence_s = monotonic() - started - check_s
-    result = {
-        **_result(verdict, specified, load_s=load_s, check_s=check_s, evidence_s=evidence_s),
-        **reviewed,
-        **outcome_fields(name, concluded),
-        **_of_files(history, files),
-        **({"is_interrupted": True} if explaining.is_interrupted else {}),
-        **({"guarantees": valid} if len(valid) > 1 else {}),
-    }
+    result = _result(verdict, specified, load_s=load_s, check_s=check_s, evidence_s=evidence_s)
+    result |= reviewed | outcome_fields(name, concluded) | _of_files(history, files)
+    result |= _occasional_fields(valid, is_interrupted=explaining.is_interrupted)
     checked = Checked(history, verdict, result, specified, first_line.is_shown)
     return _with_notes(checked, concluded[name], remarks)
+
+
+def _occasional_fields(valid: dict[str, bool | None], *, is_interrupted: bool) -> dict[str, Any]:
+    return {
+        **({"is_interrupted": True} if is_interrupted else {}),
+        **({"guarantees": valid} if len(valid) > 1 else {}),
+    }
 
 
 def _with_notes(checked: Checked, concluded: Verdict, remarks: Remarks) -> Checked:
