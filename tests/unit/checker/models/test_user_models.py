@@ -11,6 +11,7 @@ from msgspec import structs
 
 import gong
 from gong import ILLEGAL, UNKNOWN
+from gong.bugs import StepFailed
 from gong.checker import ANYWHERE, ModelError, StreamingChecker, lint, several
 from gong.checker.linearizability import confirmation
 from gong.checker.linearizability.per_key import all_keys
@@ -337,7 +338,7 @@ def test_a_false_violation_of_an_engine_is_not_reported(shrink, monkeypatch):
 def test_a_rejected_proof_fails_any_other_test(monkeypatch):
     check_key = all_keys.check_key
     monkeypatch.setattr(all_keys, "check_key", lambda _part, *rest: check_key(STALE, *rest))
-    with pytest.raises(AssertionError, match="the verifier rejected a proof"):
+    with pytest.raises(StepFailed, match="the verifier rejected a proof"):
         gong.check(CORRECT, model_of(register))
 
 

@@ -189,8 +189,8 @@ def test_a_long_counterexample_is_shortened_in_the_terminal_only(
     )
     file = saved(tmp_path, *(op(0, "take", n) for n in [*range(14), 3]))
     arguments = "check", file, "--model", tmp_path / "ticket_model.py"
-    # The steps name the lost write 3 and operation 14; these are the closest others to 14.
-    others = "line 19, line 21, line 23, line 25, line 27, and 8 more"
+    # The steps name operations 0 to 3 and 14; these are the closest others to 14.
+    others = "line 19, line 21, line 23, line 25, line 27, and 5 more"
     assert f"Other operations involved: {others}" in gong(*arguments).out
     assert len(json.loads(gong(*arguments, "--json").out)["counterexample"]["operations"]) == 15
 

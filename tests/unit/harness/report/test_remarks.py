@@ -8,6 +8,7 @@ from xml.etree.ElementTree import fromstring
 import pytest
 import trio
 
+from gong.findings import Finding
 from gong.harness.cluster.clocks.offsets import UNHANDLED_CALLS
 from gong.harness.cluster.log_excerpt import LastWords, excerpt
 from gong.harness.diagnosis.failure import locate_failure
@@ -66,8 +67,8 @@ async def displays(out, result):
 @pytest.mark.parametrize("last_read", ["v2", STALE])
 async def test_skipped_faults_warnings_and_notes_are_shown_with_any_verdict(tmp_path, last_read):
     skipped = {"power-cut": "install FUSE", "disk-full": "install FUSE"}
-    seen = {"faults_skipped": skipped, "warnings": ["beware <i>\x1b"], "notes": ["7 lost writes"]}
-    result = judged(tmp_path, last_read=last_read, **seen)
+    found = [Finding.hint("beware <i>\x1b"), Finding.note("7 lost writes")]
+    result = judged(tmp_path, last_read=last_read, faults_skipped=skipped, findings=found)
     assert result["faults_skipped"] == skipped
     shown = await displays(tmp_path, result)
     for place, text in shown.items():

@@ -84,7 +84,7 @@ def test_a_fault_that_is_known_to_have_hit_the_request_is_listed_first(tmp_path)
             recorder.annotate("nemesis", "kill", {"node": f"n{node}"})
             recorder.annotate("nemesis", "restart", {"node": f"n{node}"})
         recorder.ok(call, None)
-    found = SimpleNamespace(timeline=(), operation=0)
+    found = SimpleNamespace(timeline=(), culprit=0)
     _, first, *_, last = faults_in_words(found, load(path), is_of_state=True)
     assert (first, last) == ("  - kill on n1", "  - 2 other faults, which the report lists")
     blamed = faults_of(load(path))[-1:]
