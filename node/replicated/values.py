@@ -553,16 +553,17 @@ def _advice(classes: Classes, error: UnsupportedError, holder: _Holder | None) -
         needed = _types_for(classes, holder.value, type(error.value))
     if not needed:
         return f" (convert {subject} to built-in types, such as numbers, lists and dictionaries)"
-    names = "that class" if len(needed) == 1 else ", ".join(needed)
-    return f" (list {names} in `types`)"
+    home = dict(classes.items())[ROOT].__module__
+    names = (f"{it.__module__}.{it.__qualname__}".removeprefix(f"{home}.") for it in needed)
+    return f" (list {', '.join(names)} in `types`)"
 
 
-def _types_for(classes: Classes, value: object, unknown: type) -> list[str]:
-    """Name `unknown` and the further classes that a value needs, or none if they would not suffice."""
-    needed: list[str] = []
+def _types_for(classes: Classes, value: object, unknown: type) -> list[type]:
+    """Return `unknown` and the further classes that a value needs, or none if they would not suffice."""
+    needed: list[type] = []
     while offered := classes.offering(unknown):
         classes = offered
-        needed.append(unknown.__qualname__)
+        needed.append(unknown)
         try:
             writer = _Writer(classes)
             writer.check(writer.write([value]))

@@ -168,7 +168,7 @@ def test_the_order_of_a_set_and_the_identity_of_immutable_values_do_not_matter()
         (count(), "the type itertools.count"),
         (Name("a"), "the type Name"),
         (sample.Snapshots(), "the type Snapshots"),
-        (type("Local", (), {})(), "list that class in `types`"),
+        (type("Local", (), {})(), f"list {__name__}.Local in `types`"),
         (type("Node", (), {})(), "another class has that name"),
         (reduce(lambda inner, _: (inner,), range(200), ()), "more than 100 levels"),
         (with_attributes(Forgetful(), a=1), "a decoded copy differs"),
@@ -344,17 +344,24 @@ def test_types_is_not_advised_for_a_part_of_a_container_that_cannot_be_encoded(k
 def test_types_is_advised_for_all_parts_of_an_instance_at_once():
     value, first, second = (type(name, (), {})() for name in ("Holder", "First", "Second"))
     value.parts = [first, second]
-    with pytest.raises(NotEncodable, match="list First, Second in `types`"):
+    with pytest.raises(NotEncodable, match=f"list {__name__}.First, {__name__}.Second in `types`"):
         encode(Classes(dict, [type(value)]), [value], ["it"])
 
 
 def test_types_is_advised_only_if_that_works():
     inner, outer = type("Inner", (), {})(), type("Outer", (), {})()
     outer.part = inner
-    with pytest.raises(NotEncodable, match="list Outer, Inner in `types`"):
+    with pytest.raises(NotEncodable, match=f"list {__name__}.Outer, {__name__}.Inner in `types`"):
         encode(Classes(dict), [outer], ["it"])
     assert encode(Classes(dict, [type(outer), type(inner)]), [outer], ["it"])
     inner.part = type("Float64", (float,), {})()  # like NumPy's, its contents cannot be seen
     for value in (outer, inner.part):
         with pytest.raises(NotEncodable, match="convert it to built-in types"):
             encode(Classes(dict), [value], ["it"])
+
+
+def test_the_advice_says_where_a_librarys_classes_are():
+    board = type("Board", (), {"__module__": "games"})()
+    board.last = type("_Move", (), {"__module__": "games.moves"})()
+    with pytest.raises(NotEncodable, match=r"list games\.Board, games\.moves\._Move in `types`"):
+        encode(Classes(type("Club", (), {})), [board], ["board"])
