@@ -32,7 +32,9 @@ TYPES: Final = frozenset({
 })  # fmt: skip
 """The same for single types. They are named, so that no library has to be imported."""
 
-DECLARING: Final = frozenset({"pydantic", "attr", "attrs", "msgspec", "flask", "cachetools"})
+DECLARING: Final = frozenset(
+    {"pydantic", "attr", "attrs", "msgspec", "flask", "cachetools", "networkx"}
+)
 """The objects of these packages may hold data, but their classes and functions do not."""
 
 ONLY_ATTRIBUTES: Final = {

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import cache, cached_property
+from pathlib import Path
 from typing import Any, Final
 
 _STANDARD_FOLDER: Final = os.path.dirname(os.__file__)  # noqa: PTH120 - a prefix
@@ -75,15 +76,32 @@ class OwnCode:
 
     def __contains__(self, module: str) -> bool:
         """Whether a module, which is not one of the standard library, is the user's own."""
-        if package_of(module) in self._given or not is_installed(_location_of(module)):
+        if package_of(module) in self._given or not self._is_installed(module):
             return True
         return package_of(module) in self._installed
+
+    def _is_installed(self, module: str) -> bool:
+        location = _location_of(module)
+        return is_installed(location) or str(Path(location).absolute()) in self._installed_elsewhere
+
+    @cached_property
+    def _installed_elsewhere(self) -> set[str]:
+        """The files that `pip install --target` has put in a folder, perhaps beside the project's."""
+        found = set[str]()
+        for folder in (Path(it).absolute() for it in map(str, sys.path) if not is_installed(it)):
+            for record in folder.glob("*.dist-info/RECORD"):
+                with suppress(OSError):  # its modules then count as the user's
+                    files = _files_in(record.read_text(errors="replace"))
+                    found.update(f"{folder}/{file}" for file in files)
+        return found
 
     @cached_property
     def _installed(self) -> set[str]:
         from importlib.metadata import distributions  # noqa: PLC0415 - it would slow every start
 
-        is_any_installed = any(is_installed(_location_of(package)) for package in self._given)
+        is_any_installed = bool(self._installed_elsewhere) or any(
+            is_installed(_location_of(package)) for package in self._given
+        )
         found = set[str]()
         for distribution in distributions():
             # conda builds its packages from directories.
@@ -109,8 +127,13 @@ def _location_of(module: str) -> str:
 
 def _packages_in(record: str) -> set[str]:
     """Return the top-level names in a distribution's list of files."""
+    return {path.partition("/")[0].removesuffix(".py") for path in _files_in(record)}
+
+
+def _files_in(record: str) -> list[str]:
+    """Return the Python files in a distribution's list of files."""
     paths = (line.partition(",")[0] for line in record.splitlines())
-    return {path.partition("/")[0].removesuffix(".py") for path in paths if path.endswith(".py")}
+    return [path for path in paths if path.endswith(".py")]
 
 
 @cache

@@ -420,11 +420,18 @@ class Pool:
     def take(self): self.made.append(1)
 """
 
+GRAPHS = """
+class Graph:
+    def add(self, node, *, _code=None):
+        Graph.add.__kwdefaults__["_code"] = "compiled"
+        self.last = node
+"""
 
-@pytest.fixture
-def install(monkeypatch, tmp_path):
+
+@pytest.fixture(params=["site-packages", "target"])
+def install(request, monkeypatch, tmp_path):
     """Return a function that installs a distribution, each of whose modules is `LIBRARY`."""
-    folder, installed = tmp_path / "site-packages", []
+    folder, installed = tmp_path / request.param, []
     folder.mkdir()
     monkeypatch.syspath_prepend(folder)
 
@@ -459,6 +466,29 @@ async def test_only_the_users_own_distributions_have_their_variables_watched(
     log = Log(notes("from tools import work", "work()"), size=1)
     log.call(1, "put", "a")
     assert ("tools.CALLS" in log[1].state.variables.problem()) == is_watched
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("install", ["target"], indirect=True)
+async def test_a_module_beside_installed_ones_is_the_users_own(notes, install, tmp_path):
+    install("tools", "more_tools")
+    (tmp_path / "target/tools-1.dist-info/RECORD").write_text("tools.py,,\n")
+    log = Log(notes("import tools, more_tools", "tools.work(); more_tools.work()"), size=1)
+    log.call(1, "put", "a")
+    assert [it.qualified_name for it in log[1].state.variables.unsaved()] == ["more_tools.CALLS"]
+
+
+@pytest.mark.medium
+async def test_networkx_may_compile_its_methods_at_their_first_call(notes, install, tmp_path):
+    install("networkx")
+    [file] = tmp_path.glob("*/networkx.py")
+    file.write_text(GRAPHS)
+    log = Log(notes("import networkx", "networkx.Graph().add(1)"), size=1)
+    log.call(1, "put", "a")
+    assert not log[1].state.variables.problem()
+    log = Log(notes("import networkx\nGRAPH = networkx.Graph()", "GRAPH.add(1)"), size=1)
+    log.call(1, "put", "a")
+    assert declaration(log) == ["GRAPH"]
 
 
 @pytest.mark.medium
