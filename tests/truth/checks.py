@@ -112,7 +112,7 @@ class Again:
         (self.shell.folder / file).unlink(missing_ok=True)
         if self.shell.gong("convert", self.file, file, f"--to={to}").status == 0:
             header = [f"--{field}={self.first.json[field]}" for field in ("model", "consistency")]
-            options = header + self.options if to == "jepsen-edn" else self.options
+            options = self.options if to in ("cbor", "gong") else header + self.options
             other = self.shell.gong("check", file, *options)
             if to == "jepsen-edn" and other.status == REFUSED:  # no field says that it has keys
                 other = self.shell.gong("check", file, *options, "--keyed")
