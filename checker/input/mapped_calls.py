@@ -17,9 +17,10 @@ from gong.checker.models.starting import BaseModel
 from gong.checker.values import token
 from gong.checker.verdict import Counterexample
 from gong.history import Operation, Outcome
-from gong.history.recording.binding import written_by
+from gong.history.recording.binding import SEVERAL_KEYS, written_by
 from gong.history.recording.calls import PlainData, listed, value_of
 from gong.history.recording.identities import objects_in
+from gong.history.recording.unrecorded import keys_among, spelling
 from gong.history.typed_values import Decoder, encoded
 
 
@@ -57,8 +58,9 @@ def reject_unclear_calls(
 ) -> None:
     """Raise `OperationError` if the violation may rest on the way in which a call was mapped."""
     reach = Reach(operations, found, model, guarantee)
-    relevant = [o for o in operations if o.outcome is not Outcome.FAILED and reach.has(o)]
-    doubts = (_options(relevant), _defaults(relevant, model), _copies(relevant, found))
+    possible = [o for o in operations if o.outcome is not Outcome.FAILED]
+    relevant = [o for o in possible if reach.has(o)]
+    doubts = (_options(possible, reach), _defaults(relevant, model), _copies(relevant, found))
     if reason := next(chain(*doubts), None):
         raise OperationError(
             f"gong cannot tell whether operation {found.operation} is wrong, because {reason}\n"
@@ -66,7 +68,7 @@ def reject_unclear_calls(
         )
 
 
-def _options(operations: Sequence[Operation]) -> Iterator[str]:
+def _options(operations: Sequence[Operation], reach: Reach) -> Iterator[str]:
     """Several arguments are evidently one value if a read has returned them together."""
     unclear = [(o, o.pycall.unclear) for o in operations if o.pycall and o.pycall.unclear]
     lists = {token(o.output) for o in operations if type(o.output) is list} if unclear else ()
@@ -76,11 +78,27 @@ def _options(operations: Sequence[Operation]) -> Iterator[str]:
         if o.pycall and not o.pycall.is_bound and type(o.value) is list and token(o.value) in lists
     }
     for o, (names, mapping) in unclear:
-        if (names, mapping) not in packed:
+        if (names, mapping) not in packed and (reach.has(o) or _may_name_key(o, names, reach)):
             yield (
                 f"operation {o.index} got an argument ({names}) for which {o.f} has no place. If "
                 f"that has no effect on the results, map the method as follows:\n  {mapping}"
             )
+
+
+def _may_name_key(operation: Operation, names: str, reach: Reach) -> bool:
+    """Whether one of these arguments may be the key of the violation, as the second in `delete(a, b)` is."""
+    if operation.pycall is None or operation.call_time > reach.end:
+        return False
+    unclear, key = names.split(", "), spelling(reach.key)
+    if SEVERAL_KEYS in unclear:
+        return True
+    given = operation.pycall.arguments or ()
+    arguments = [value for name, _, value in given if (name or "*args") in unclear]
+    try:
+        keys = keys_among(Decoder("__main__").decoded(arguments))
+    except ValueError:  # the file lacks an argument
+        return True
+    return any(key is None or one in (None, key) for one in keys)
 
 
 def _defaults(operations: Sequence[Operation], model: Model) -> Iterator[str]:

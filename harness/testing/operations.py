@@ -91,11 +91,7 @@ def _keys(methods: Mapping[str, tuple[str, Signature]]) -> dict[str, str]:
     It has none if its main methods have no room for one, as with `acquire()` and `release(token)`.
     """
     known = {name: one for name, one in methods.items() if one[0] in ARGUMENTS}
-    unnamed = {
-        name: FIRST
-        for name, (_, signature) in known.items()
-        if not signature.parameters and signature.has_rest
-    }
+    unnamed = {name: FIRST for name, (_, signature) in known.items() if signature.is_unnamed}
     named = {name: one for name, one in known.items() if name not in unnamed}
     room = {name: _first_parameter(*one) for name, one in named.items()}
     has_keys = any(_needs_key(*one) for one in named.values()) and all(list(room.values())[:2])
@@ -125,6 +121,6 @@ def has_key(
     if (f := "put" if name == "set" else name) not in ARGUMENTS:
         return False
     signature = Signature(method)
-    if signature.parameters or not signature.has_rest:
+    if not signature.is_unnamed:
         return bool(args or named) and _needs_key(f, signature)
     return take_key(FIRST, f, signature.bind(args, named)) is not None

@@ -36,6 +36,9 @@ DEFAULT: Final = "default"
 FIRST: Final = "*"
 """As the key of a method whose parameters have no names: its first argument, if it gets one too many."""
 
+SEVERAL_KEYS: Final = "several keys"
+"""In place of a parameter's name: `delete` got a list or a set, which no dictionary takes for one key."""
+
 type Key = Callable[..., Value] | str | None
 
 
@@ -51,7 +54,8 @@ class Binding:
         own = parameters.get(DEFAULT) if self._may_find_nothing and key != DEFAULT else None
         self._default_at = None if own is None else list(parameters).index(DEFAULT)
         self._own_default = None if own is None or own.default is own.empty else own.default
-        if self._may_find_nothing and not parameters and key is not None:
+        has_no_names = not parameters or (signature.is_unnamed and own is None)
+        if self._may_find_nothing and has_no_names and key is not None:
             self._default_at = 1
         self.has_default: Final = self._default_at is not None
         self.usual_count: Final = self._usual_count()
@@ -81,6 +85,8 @@ class Binding:
             for name, role, _ in (*surplus, *others)
             if role not in ("default", "same") and not (name == DEFAULT and self._may_find_nothing)
         ]
+        if self._f == "delete" and type(key) in (list, set) and isinstance(self._key, str):
+            names.append(SEVERAL_KEYS)
         unclear = (", ".join(dict.fromkeys(names)), self._mapping()) if names else None
         return [one[2] for one in values], unclear
 

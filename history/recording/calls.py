@@ -49,6 +49,11 @@ class Signature:
             one.kind is Parameter.VAR_POSITIONAL for one in self._signature.parameters.values()
         )
         """Whether it takes `*args`."""
+        self.is_unnamed: Final = self.has_rest and all(
+            one.kind is Parameter.KEYWORD_ONLY and one.default is not one.empty and name != "key"
+            for name, one in self.parameters.items()
+        )
+        """Whether it takes only `*args` and options, so that no parameter can name its key."""
         required = [one for one in self.parameters.values() if one.default is Parameter.empty]
         self._required = [one.name for one in required]
         self._roles: list[Role] = ["position" for _ in required]

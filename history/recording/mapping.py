@@ -102,7 +102,8 @@ class Method:
                 call.value(*args, **kwargs),
                 None,
             )
-        if len(args) != self._usual_count or kwargs:
+        is_usual = len(args) == self._usual_count and not kwargs
+        if not is_usual or (has_named_key and type(args[0]) in (list, set)):
             return self._bound(args, kwargs)
         # The usual call needs no binding.
         pycall = None

@@ -21,6 +21,11 @@ def spelling(key: object) -> str | None:
     return key.decode(errors="replace") if isinstance(key, bytes) else str(key)
 
 
+def keys_among(arguments: Iterable[object]) -> list[str | None]:
+    """Return the `spelling` of each argument that may name keys. None stands for any key."""
+    return [spelling(one) for one in arguments if not isinstance(one, bool | float | None)]
+
+
 class UnrecordedCalls:
     """The first unrecorded call of each method on each key."""
 
@@ -53,8 +58,7 @@ class UnrecordedCalls:
             self._first_parameters[name] = next(iter(Signature(method).parameters), None)
         has_key = arguments and self._first_parameters[name] in self.key_parameters
         if has_key and spelling(arguments[0]) is not None:
-            others = (one for one in arguments if not isinstance(one, bool | float | None))
-            self.note(name, map(spelling, others))
+            self.note(name, keys_among(arguments))
         else:
             self.note(name)
 

@@ -52,6 +52,17 @@ class Wrapper:
         return self.cache.delete(*args, **kwargs)
 
 
+class Retrying(Wrapper):
+    def set(self, *args, retries=0, **kwargs):
+        return super().set(*args, **kwargs)
+
+    def get(self, *args, retries=0, **kwargs):
+        return super().get(*args, **kwargs)
+
+    def delete(self, *args, retries=0, **kwargs):
+        return super().delete(*args, **kwargs)
+
+
 OPERATIONS = {"set": "put", "get": "get", "delete": "delete"}
 
 
@@ -75,7 +86,13 @@ def without_names(cache):
     return by_fixture(Wrapper(cache))
 
 
-@pytest.fixture(params=[by_parameter, by_function, by_fixture, without_names])
+def with_only_options_named(cache):
+    return by_fixture(Retrying(cache))
+
+
+@pytest.fixture(
+    params=[by_parameter, by_function, by_fixture, without_names, with_only_options_named]
+)
 def record(request):
     return request.param
 
@@ -185,6 +202,49 @@ class Lasting(Cache):
 class Pairs(Cache):
     def set(self, key, x, y):
         self.entries.setdefault(key, (x, y))
+
+
+@pytest.mark.parametrize("key", ["y", b"y", 7, ("y", 7)], ids=repr)
+@pytest.mark.parametrize("is_named", [False, True])
+def test_a_further_argument_may_be_another_key(key, is_named, tmp_path):
+    class Store(Cache):
+        def delete(self, *keys, also=()):
+            for one in (*keys, *also):
+                del self.entries[one]
+
+    recording, store = by_fixture(Store())
+    store.set("x", 1)
+    store.set(key, 2)
+    if is_named:
+        store.delete("x", also=[key])
+    else:
+        store.delete("x", key)
+    store.get(key)
+    recording.save(tmp_path / "history.cbor")
+    for history in (recording, gong.load(tmp_path / "history.cbor")):
+        with pytest.raises(OperationError, match="for which delete has no place"):
+            gong.check(history, "kv")
+
+
+def test_a_list_may_be_several_keys_but_a_tuple_is_one():
+    class Batching(Cache):
+        def delete(self, key):
+            for one in key:
+                del self.entries[one]
+
+    recording, cache = by_fixture(Batching())
+    cache.set("x", 1)
+    cache.delete(["x"])
+    cache.get("x")
+    with pytest.raises(OperationError, match="several keys"):
+        gong.check(recording, "kv")
+    recording, cache = by_fixture(Stale())
+    cache.set(("x", 1), 1)
+    cache.delete(("x", 1))
+    cache.set("x", 1)
+    cache.set("x", 2)
+    cache.get("x")
+    assert not gong.check(recording, "kv")
 
 
 def test_required_arguments_are_one_value_only_if_a_read_shows_that():
