@@ -3,13 +3,14 @@
 import dis
 from collections.abc import Iterator
 from functools import lru_cache
-from itertools import islice, takewhile
+from itertools import islice, pairwise, takewhile
 from types import CodeType
 from typing import Final, NamedTuple
 
 _GLOBALS: Final = frozenset({"LOAD_GLOBAL", "STORE_GLOBAL", "DELETE_GLOBAL"})
 _IN_CLASS_BODY: Final = frozenset({"LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"})
 _ASSIGNMENTS: Final = frozenset({"STORE_ATTR", "DELETE_ATTR"})
+_CALLS: Final = frozenset({"CALL", "CALL_KW", "CALL_FUNCTION_EX"})
 
 
 class Import(NamedTuple):
@@ -29,6 +30,8 @@ class Names(NamedTuple):
     assigned: frozenset[str]
     """The attributes that it sets or deletes."""
     imports: tuple[Import, ...]
+    commands: frozenset[tuple[str, ...]]
+    """The paths that it calls only for their effect, because it discards the result."""
 
 
 @lru_cache(maxsize=1024)
@@ -36,11 +39,16 @@ def names_of(code: CodeType) -> Names:
     """Return what some code names."""
     paths, imports = dict[tuple[str, ...], None](), dict[Import, None]()
     attributes, assigned = set[str](), set[str]()
+    commands = set[tuple[str, ...]]()
     for each in _nested(code):
         steps = [step for step in dis.get_instructions(each) if step.opname != "EXTENDED_ARG"]
+        calls = (it for it, following in pairwise(steps) if following.opname == "POP_TOP")
+        statements = {_start_of(call) for call in calls if call.opname in _CALLS}
         for at, step in enumerate(steps):
             if step.opname in _GLOBALS or step.opname in _IN_CLASS_BODY:
-                paths[_path(steps, at)] = None
+                paths[path := _path(steps, at)] = None
+                if _start_of(step) in statements:
+                    commands.add(path)
             elif step.opname == "LOAD_ATTR":
                 attributes.add(step.argval)
             elif step.opname in _ASSIGNMENTS:
@@ -50,8 +58,16 @@ def names_of(code: CodeType) -> Names:
                 named = members if type(members) is tuple else ()
                 imports[Import("." * level + step.argval, named)] = None
     return Names(
-        tuple(paths), frozenset(attributes | assigned), frozenset(assigned), tuple(imports)
+        tuple(paths),
+        frozenset(attributes | assigned),
+        frozenset(assigned),
+        tuple(imports),
+        frozenset(commands),
     )
+
+
+def _start_of(step: dis.Instruction) -> object:
+    return step.positions and (step.positions.lineno, step.positions.col_offset)
 
 
 def _nested(code: CodeType) -> Iterator[CodeType]:

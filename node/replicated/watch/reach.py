@@ -8,7 +8,8 @@ The search begins at the class, and follows whatever it meets:
     a value      the classes, functions and modules among its `Contents`
 
 Only the user's own functions lead to global variables. The other variables of a module belong to the
-rest of the application, which may change them freely.
+rest of the application, which may change them freely. A library's variables are mostly caches, so they
+count only if the user's code names them, or discards the result of a function that does.
 
 Any thread may import a module, and so extend the search. No lock guards it, because that could deadlock
 with the lock of an import. The collections only grow, and loops run over copies of them.
@@ -26,7 +27,7 @@ from enum import Enum
 from functools import partial
 from gc import get_referents
 from importlib.util import resolve_name
-from types import FunctionType, ModuleType
+from types import FunctionType, LazyImportType, ModuleType
 from typing import Any, Final
 
 from gong.introspection.lazy_imports import loaded
@@ -222,7 +223,7 @@ class Reach:
     ) -> None:
         """Watch a variable from now on. One that `is_new` did not exist at first.
 
-        `library` is the class or the function that has the variable, unless that is the user's.
+        `library` is the class, function or namespace that has the variable, unless that is the user's.
         """
         if key in self._variables:
             return
@@ -339,7 +340,29 @@ class Reach:
                 self._watch_variable(namespace, name)
             elif issubclass(type(value), type):
                 self._left.append(value)
+            elif path in names.commands or not callable(value):
+                self._watch_in_library(namespace, name)
+            if type(value) is FunctionType and path in names.commands:
+                self._follow_command(value)
             return
+
+    def _follow_command(self, function: FunctionType) -> None:
+        """Watch the data of a library's function that is called only for its effect."""
+        namespace = function.__globals__
+        if not self._is_own(namespace.get("__name__")):
+            for name, *_ in names_of(function.__code__).paths:
+                if not callable(namespace.get(name)):
+                    self._watch_in_library(namespace, name)
+
+    def _watch_in_library(self, namespace: dict[str, Any], name: str) -> None:
+        """Watch a library's variable, unless the library has yet to load it."""
+        module, kind = str(namespace.get("__name__")), type(namespace.get(name))
+        if name not in namespace or issubclass(kind, (ModuleType, LazyImportType)):
+            return
+        if not self._is_known(module):
+            qualified, read = f"{module}.{name}", partial(namespace.get, name)
+            key, words = (id(namespace), name), f"the variable {qualified}"
+            self._watch(key, words, (name, qualified), read, library=namespace)
 
     def _follow_import(self, statement: Import, names: Names) -> None:
         """Watch what an import in a function provides, as soon as the module has been imported."""

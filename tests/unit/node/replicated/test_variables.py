@@ -463,7 +463,7 @@ async def test_only_the_users_own_distributions_have_their_variables_watched(
     notes, install, files, is_watched
 ):
     install("tools", **files)
-    log = Log(notes("from tools import work", "work()"), size=1)
+    log = Log(notes("from tools import work", "result = work()"), size=1)
     log.call(1, "put", "a")
     assert ("tools.CALLS" in log[1].state.variables.problem()) == is_watched
 
@@ -473,9 +473,32 @@ async def test_only_the_users_own_distributions_have_their_variables_watched(
 async def test_a_module_beside_installed_ones_is_the_users_own(notes, install, tmp_path):
     install("tools", "more_tools")
     (tmp_path / "target/tools-1.dist-info/RECORD").write_text("tools.py,,\n")
-    log = Log(notes("import tools, more_tools", "tools.work(); more_tools.work()"), size=1)
+    log = Log(
+        notes("import tools, more_tools", "results = tools.work(), more_tools.work()"), size=1
+    )
     log.call(1, "put", "a")
     assert [it.qualified_name for it in log[1].state.variables.unsaved()] == ["more_tools.CALLS"]
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize(
+    ("top", "line", "is_watched"),
+    [
+        ("import tools", "tools.CALLS.append(key)", True),
+        ("import tools", "tools.CALLS = [key]", True),
+        ("", "from tools import CALLS; CALLS.append(key)", True),
+        ("import tools", "tools.work()", True),
+        ("from tools import work", "work(*[] if key else ())", True),
+        ("import tools", "str(tools.work())", False),
+    ],
+)
+async def test_a_librarys_variable_is_watched_if_a_method_sets_out_to_change_it(
+    notes, install, top, line, is_watched
+):
+    install("tools")
+    log = Log(notes(top, line), size=1)
+    log.call(1, "put", "a")
+    assert ('caches=["tools.CALLS"]' in log[1].state.variables.problem()) == is_watched
 
 
 @pytest.mark.medium
@@ -494,7 +517,7 @@ async def test_networkx_may_compile_its_methods_at_their_first_call(notes, insta
 @pytest.mark.medium
 async def test_the_distribution_of_a_base_class_is_the_users_own(notes, install):
     install("tools", "more_tools")
-    base = notes("import tools, more_tools", "more_tools.work()")
+    base = notes("import tools, more_tools", "result = more_tools.work()")
     log = Log(type("Notes", (base, import_module("tools").Pool), {}), size=1)
     log.call(1, "put", "a")
     assert declaration(log) == ["CALLS"]
