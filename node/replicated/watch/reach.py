@@ -328,6 +328,7 @@ class Reach:
             value = loaded(namespace, name) if is_own else namespace.get(name)
             if name == "__import__" or any(value is finder for finder in _MODULE_FINDERS):
                 self._finds_modules = True
+                self._own.load()  # each import starts a search from now on
                 self._observer.wait_for(None)
                 return
             is_module = issubclass(type(value), ModuleType)

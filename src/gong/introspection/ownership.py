@@ -80,6 +80,10 @@ class OwnCode:
             return True
         return package_of(module) in self._installed
 
+    def load(self) -> None:
+        """Read the lists of installed files now, so that no later question causes an import."""
+        _ = self._installed_elsewhere, self._installed
+
     def _is_installed(self, module: str) -> bool:
         location = _location_of(module)
         return is_installed(location) or str(Path(location).absolute()) in self._installed_elsewhere
