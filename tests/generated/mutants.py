@@ -117,7 +117,9 @@ _BY_CASE = {
     },
     f"{_ALONE} faults=kill:back bug=True 'changes={_KNOWN}'": {
         "known-after-any-fault": _wrong(
-            "run.known_failures", "if faults or not each.faults:", "if True:"
+            "run.known_failures",
+            "bool(self._explaining(failure, self._faults_of(declaration)))",
+            "True",
         ),
     },
     "kind=adapter workload=secrets bug=True secrets=shell,shell2,shell3 writers=back.start": {
