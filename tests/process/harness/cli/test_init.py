@@ -277,13 +277,12 @@ def test_a_program_must_not_report_a_dead_server_as_a_result(init):
     assert "ABSENT = None" in Path("t.py").read_text()
 
 
-@pytest.mark.parametrize("style", ["plain", "corrupt"])
-def test_a_pass_shows_the_replies_that_may_be_corrupt_values(init, style):
+@pytest.mark.parametrize(("style", "status"), [("plain", 0), ("corrupt", 2)])
+def test_a_reply_that_may_be_a_corrupt_value_prevents_a_pass(init, style, status):
     init("plain", *HTTP, "--nodes", "1")
     Path("t.py").write_text(Path("t.py").read_text().replace("plain", style))
-    findings = run("--rate", "100", "--time-limit", "2")["findings"]
-    gaps = [each["text"] for each in findings if each.get("untested")]
-    assert any("such as '200 garbage'" in gap for gap in gaps) == (style == "corrupt")
+    reason = run("--rate", "100", "--time-limit", "2", status=status)["reason"]
+    assert ("replied '200 garbage'" in str(reason)) == (style == "corrupt")
 
 
 def test_an_empty_body_without_a_length_does_not_prove_that_a_key_is_absent(init):

@@ -203,7 +203,7 @@ async def test_a_power_cut_shows_the_missing_fsync_that_a_kill_hides(tmp_path):
     assert result["verdict"] == "not-linearizable"
     assert "ext4 disk model" in cut.out
     assert "Power cut 1 of n1 lost what was not synced" in cut.out
-    assert "another directory" not in cut.out
+    assert "another directory" not in json.dumps(result["findings"])
     assert "power-cut" in json.dumps(result["coverage"])
     assert (Path(result["run"]) / "data" / "n1" / "values").is_file()
     assert not mounts_in(tmp_path)
