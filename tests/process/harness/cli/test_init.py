@@ -91,10 +91,11 @@ def test_a_load_that_writes_its_key_before_any_read_gets_no_advice_about_absent_
     init("plain", *HTTP, "--nodes", "1")
     Path("t.py").write_text(Path("t.py").read_text().replace("plain", "corrupt"))
     load = ("--keys", "1", "--clients", "1", "--seed", "2")
-    result = run("--rate", "100", "--time-limit", "2", *load)
+    result = run("--rate", "100", "--time-limit", "2", *load, status=2)
     operations = gong.load(Path("elsewhere", result["run"], "history.jsonl")).operations
     assert operations[0].f == "put"
     assert any("garbage" in str(each.error) for each in operations)
+    assert "may be corrupt" in result["reason"]
     assert result["warnings"] == []
 
 
