@@ -46,7 +46,8 @@ def drawn(seed, **choices):
 
 
 def worst(findings):
-    return min((each.level for each in findings), default=Level.NOTE)
+    levels = (each.level for each in findings)
+    return min(levels, key=lambda level: level.rank, default=Level.NOTE)
 
 
 def an_outage_exceeds_a_clearly_shorter_limit_only(seed, directory):
@@ -175,7 +176,7 @@ def a_predicted_refusal_fails_no_run(seed, directory):
     choices = {"shop": shops, "rate": (5,), "names_shards": (False,), "down_s": (4, 25)}
     truth = drawn(seed, part=("nothing",), period=("fault",), **choices)
     findings = Cluster(truth, directory).findings(max_unavailable_s=15, progress_within_s=3)
-    found = [each.text for each in findings if each.level < Level.NOTE]
+    found = [each.text for each in findings if each.level is not Level.NOTE]
     assert all("was not tested" in text for text in found), truth
 
 
