@@ -7,6 +7,7 @@ comments and in string literals, with all line breaks escaped.
 import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from io import BytesIO
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -24,6 +25,8 @@ from gong.history.schema.fields import IGNORED, Record, plain
 
 _SAMPLE: Final = 5000
 """Enough records to show the rare operations too, in a fraction of a second."""
+_TEXT_BYTES: Final = 1 << 21
+"""The part of a table or a log from which they are taken, because such text is read in one piece."""
 _LINES_MAX: Final = 3
 _SHOWN_MAX: Final = 400
 
@@ -45,14 +48,16 @@ def skeleton_for(file: str, *, was_loaded: bool, model: str | None) -> str | Non
     try:
         with opened(file, []) as content:
             head = head_of(content).decode(errors="replace")
+            beginning = content.read(_TEXT_BYTES) + content.readline(_TEXT_BYTES)
     except HistoryError:  # it is not text, and the refusal says what it is
         return None
     name = recognise(head)
     if name not in (None, *_OF_RECORDS) or (name is None and _NO_HISTORY.search(head)):
         return None
     sample: list[Record] = []
+    source = BytesIO(beginning) if name in (None, "csv") else file
     with suppress(HistoryError):  # the refusal names a damaged record
-        sample += (record for _, record in islice(records_in(file, []), _SAMPLE))
+        sample += (record for _, record in islice(records_in(source, []), _SAMPLE))
     if sample and all(isinstance(record, dict) for record in sample):
         if name is not None and not _is_own_layout(sample, was_loaded=was_loaded):
             return None

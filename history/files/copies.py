@@ -1,9 +1,13 @@
-"""Make temporary copies of input that cannot be read in place: compressed, piped or re-encoded."""
+"""Make temporary copies of input that cannot be read in place: compressed, piped or re-encoded.
 
-from collections.abc import Iterable, Iterator
-from contextlib import ExitStack
+A copy grows only as far as it is read, so a file that its first lines rule out is never stored whole.
+"""
+
+import os
+from collections.abc import Buffer, Iterable, Iterator
+from io import BufferedReader, RawIOBase
 from tempfile import SpooledTemporaryFile, gettempdir
-from typing import BinaryIO, Final, cast
+from typing import BinaryIO, Final, override
 
 from gong.history.errors import HistoryError
 from gong.history.memory import MEGABYTE, usable_mb
@@ -18,41 +22,109 @@ _LINE_MB_MAX: Final = 1 << 10
 """No reader accepts a longer line."""
 
 
-def copied(chunks: Iterable[bytes], closing: ExitStack) -> BinaryIO:
-    """Copy all chunks to a seekable temporary file, which `closing` will close.
+def streamed(chunks: Iterable[bytes]) -> BinaryIO:
+    """Return the chunks as a file that can be read once."""
+    return BufferedReader(_Stream(chunks))
 
-    Raises:
-        HistoryError: the copy cannot be written, exceeds `COPY_BYTES_MAX`, or has an endless line.
+
+def copied(chunks: Iterable[bytes]) -> BinaryIO:
+    """Return the chunks as a seekable file, which the caller closes.
+
+    Its methods raise the HistoryError of the chunks, or one if the copy cannot be written.
     """
-    copy = SpooledTemporaryFile(_MEMORY_BYTES_MAX)  # noqa: SIM115 - `closing` closes it
-    closing.enter_context(copy)
-    for chunk in _with_finite_lines(chunks):
+    return BufferedReader(_Copy(chunks))
+
+
+def bounded(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """Pass the chunks on, but raise HistoryError at `COPY_BYTES_MAX` or at an endless line."""
+    # A whole JSON array may be one line, of which its reader needs several copies.
+    limit_mb = min(_LINE_MB_MAX, int(usable_mb()) // 4)
+    size = line_bytes = 0
+    for chunk in chunks:
+        size += len(chunk)
+        line_bytes = 0 if b"\n" in chunk or b"\r" in chunk else line_bytes + len(chunk)
+        if line_bytes > limit_mb * MEGABYTE:
+            raise HistoryError(f"a line is longer than {limit_mb} MiB")
+        if size > COPY_BYTES_MAX:
+            raise HistoryError(
+                f"the pipe or compressed file holds more than the limit of {COPY_BYTES_MAX >> 30} "
+                "GiB"
+            )
+        yield chunk
+
+
+class _Stream(RawIOBase):
+    def __init__(self, chunks: Iterable[bytes]) -> None:
+        self._chunks, self._rest = filter(None, chunks), memoryview(b"")
+
+    @override
+    def readable(self) -> bool:
+        return True
+
+    @override
+    def readinto(self, buffer: Buffer) -> int:
+        view, rest = memoryview(buffer), self._rest or memoryview(next(self._chunks, b""))
+        size = min(len(view), len(rest))
+        view[:size], self._rest = rest[:size], rest[size:]
+        return size
+
+
+class _Copy(RawIOBase):
+    def __init__(self, chunks: Iterable[bytes]) -> None:
+        self._chunks = filter(None, chunks)
+        self._stored = SpooledTemporaryFile(_MEMORY_BYTES_MAX)  # noqa: SIM115 - `close` closes it
+        self._size = self._position = 0
+        self._error: Exception | None = None
+
+    @override
+    def readable(self) -> bool:
+        return True
+
+    @override
+    def seekable(self) -> bool:
+        return True
+
+    @override
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        while whence == os.SEEK_END and self._grow():
+            pass
+        origins = {os.SEEK_SET: 0, os.SEEK_CUR: self._position, os.SEEK_END: self._size}
+        self._position = origins[whence] + offset
+        return self._position
+
+    @override
+    def readinto(self, buffer: Buffer) -> int:
+        while self._position >= self._size and self._grow():
+            pass
+        self._stored.seek(self._position)
+        size = self._stored.readinto(buffer)
+        self._position += size
+        return size
+
+    @override
+    def close(self) -> None:
+        super().close()
+        self._stored.close()
+
+    def _grow(self) -> bool:
+        """Store the next chunk, if there is one."""
+        if self._error is not None:  # a reader that starts again must not take this for the end
+            raise self._error
         try:
-            copy.write(chunk)
+            chunk = next(self._chunks, b"")
+            self._store(chunk)
+        except Exception as error:
+            self._error = error
+            raise
+        return bool(chunk)
+
+    def _store(self, chunk: bytes) -> None:
+        try:
+            self._stored.seek(self._size)
+            self._size += self._stored.write(chunk)
+            self._stored.flush()
         except OSError as why:
             where = f"{why.strerror} in {gettempdir()}"
             raise HistoryError(
                 f"cannot make the temporary copy that is needed to read this file: {where}"
             ) from why
-        if copy.tell() > COPY_BYTES_MAX:
-            raise HistoryError(
-                f"the pipe or compressed file holds more than the limit of {COPY_BYTES_MAX >> 30} "
-                "GiB"
-            )
-    copy.seek(0)
-    return cast("BinaryIO", copy)
-
-
-def _with_finite_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:
-    """Pass the chunks on, but stop at a line that no reader could hold, before it fills the disk."""
-    # A whole JSON array may be one line, of which its reader needs several copies.
-    limit_mb = min(_LINE_MB_MAX, int(usable_mb()) // 4)
-    line_bytes = 0
-    for chunk in chunks:
-        if b"\n" in chunk or b"\r" in chunk:
-            line_bytes = 0
-        else:
-            line_bytes += len(chunk)
-        if line_bytes > limit_mb * MEGABYTE:
-            raise HistoryError(f"a line is longer than {limit_mb} MiB")
-        yield chunk

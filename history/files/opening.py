@@ -12,11 +12,14 @@ import stat
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from io import TextIOBase
+from itertools import chain
 from pathlib import Path
 from typing import IO, BinaryIO, Final
+lazy from json import detect_encoding
 
 from gong.history.errors import HistoryError, Torn
-from gong.history.files.compression import SUFFIXES, damage_errors, decompressed
+from gong.history.files.compression import SUFFIXES, damage_errors, decompressor_for
+lazy from gong.history.files import copies
 
 Source = str | os.PathLike[str] | BinaryIO
 """A file name, or an open binary file such as `sys.stdin.buffer`."""
@@ -40,7 +43,8 @@ def opened(source: Source, warnings: list[str], *, is_text: bool = True) -> Iter
     """Yield the text of `source` as a seekable file, positioned at its beginning.
 
     Only files that this function opened are closed. Anything that was dropped is reported in
-    `warnings`. If `is_text` is false or the file begins with the CBOR tag, it is only decompressed.
+    `warnings` once the file has been read to its end. If `is_text` is false or the file begins with the
+    CBOR tag, it is only decompressed.
 
     Raises:
         HistoryError: the file does not exist, cannot be read, or is not text.
@@ -102,39 +106,51 @@ def _open(source: Source, closing: ExitStack) -> BinaryIO:
     return closing.enter_context(Path(source).open("rb"))
 
 
+class _Content:
+    """The rest of a file, after the conversions so far. Only its head has been read."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self.chunks: Iterable[bytes] = _chunks(file)
+        self.needs_copy = False
+        if file.seekable():
+            self.head = head_of(file)
+        else:
+            self.convert(copies.bounded(self.chunks))
+
+    def convert(self, chunks: Iterable[bytes]) -> None:
+        """Replace the content with chunks that are made from the present ones."""
+        rest, beginning = iter(chunks), b""
+        while len(beginning) < _HEAD_BYTES and (chunk := next(rest, None)) is not None:
+            beginning += chunk
+        self.head, self.chunks = beginning[:_HEAD_BYTES], chain([beginning], rest)
+        self.needs_copy = True
+
+
 def _plain(file: BinaryIO, closing: ExitStack, warnings: list[str], *, is_text: bool) -> BinaryIO:
-    """Normalise the file, copying it once for each conversion. Most files need none."""
+    """Normalise the file. Most files need no conversion, and therefore no copy."""
+    content = _Content(file)
+    if (unpack := decompressor_for(content.head)) is not None:
+        content.convert(copies.bounded(_unpacked(unpack(copies.streamed(content.chunks)))))
+    if is_text and not content.head.startswith(CBOR_MAGIC):
+        _convert_to_utf8_lines(content)
+        if content.needs_copy or _ends_with_zero(file):
+            content.convert(_without_trailing_zeros(content.chunks, warnings))
+        before, zero, _ = content.head.partition(b"\0")
+        if zero:
+            raise HistoryError(_NOT_TEXT.format("it has a zero byte"), before.count(b"\n") + 1)
+    return closing.enter_context(copies.copied(content.chunks)) if content.needs_copy else file
 
-    def copied(chunks: Iterable[bytes]) -> BinaryIO:
-        from gong.history.files import copies  # noqa: PLC0415 - rarely needed
 
-        return copies.copied(chunks, closing)
-
-    if not file.seekable():
-        file = copied(_chunks(file))
-    if (content := decompressed(file)) is not file:
-        file = copied(_unpacked(content))
-    head = head_of(file)
-    if not is_text or head.startswith(CBOR_MAGIC):
-        return file
-    head = head.rstrip(b"\0")
-    if b"\0" in head or not head[:1].isascii():  # other files are UTF-8
-        from json import detect_encoding  # noqa: PLC0415 - rarely needed
-
-        if not (encoding := detect_encoding(head)).startswith("utf-8"):
-            file = copied(_decoded(_chunks(file), encoding))
-    if re.match(rb"[^\r\n]*\r++[^\r\n]", head_of(file)) is not None:
-        file = copied(chunk.replace(b"\r", b"\n") for chunk in _chunks(file))
-    if codecs.BOM_UTF8 in head_of(file):
-        file = copied(without_marks(chunk + file.readline(_CHUNK_BYTES)) for chunk in _chunks(file))
-    size, zeros = _content_and_zeros(file)
-    if zeros:
-        warnings.append(dropped_zeros(zeros))
-        file = copied(_chunks(file, size))
-    before, zero, _ = head_of(file).partition(b"\0")
-    if zero:
-        raise HistoryError(_NOT_TEXT.format("it has a zero byte"), before.count(b"\n") + 1)
-    return file
+def _convert_to_utf8_lines(content: _Content) -> None:
+    head = content.head.rstrip(b"\0")
+    is_plain = b"\0" not in head and head[:1].isascii()
+    if not is_plain and not (encoding := detect_encoding(head)).startswith("utf-8"):
+        content.convert(_decoded(content.chunks, encoding))
+    if re.match(rb"[^\r\n]*\r++[^\r\n]", content.head) is not None:
+        content.convert(chunk.replace(b"\r", b"\n") for chunk in content.chunks)
+    if codecs.BOM_UTF8 in content.head:
+        text = copies.streamed(content.chunks)
+        content.convert(without_marks(each + text.readline(_CHUNK_BYTES)) for each in _chunks(text))
 
 
 def head_of(file: BinaryIO) -> bytes:
@@ -145,12 +161,10 @@ def head_of(file: BinaryIO) -> bytes:
     return head
 
 
-def _chunks(file: BinaryIO, size: int | None = None) -> Iterator[bytes]:
-    """Yield the rest of a file, or its next `size` bytes, in chunks."""
-    while chunk := file.read(_CHUNK_BYTES if size is None else min(size, _CHUNK_BYTES)):
+def _chunks(file: BinaryIO) -> Iterator[bytes]:
+    """Yield the rest of a file in chunks."""
+    while chunk := file.read(_CHUNK_BYTES):
         yield chunk
-        if size is not None:
-            size -= len(chunk)
 
 
 def _unpacked(content: IO[bytes]) -> Iterator[bytes]:
@@ -172,19 +186,26 @@ def _decoded(chunks: Iterable[bytes], encoding: str) -> Iterator[bytes]:
         raise HistoryError(_NOT_TEXT.format(cause)) from why
 
 
-def _content_and_zeros(file: BinaryIO) -> tuple[int, int]:
-    """Return the size of the rest of a file without its trailing zeros, and their number."""
-    start = file.tell()
-    end = whole = file.seek(0, os.SEEK_END)
-    while end > start:
-        begin = file.seek(max(start, end - _HEAD_BYTES))
-        block = file.read(end - begin)
-        if block != bytes(len(block)):  # comparing is much faster than stripping
-            end = begin + len(block.rstrip(b"\0"))
-            break
-        end = begin
+def _ends_with_zero(file: BinaryIO) -> bool:
+    start, end = file.tell(), file.seek(0, os.SEEK_END)
+    file.seek(max(start, end - 1))
+    last = file.read(1) if end > start else b""
     file.seek(start)
-    return end - start, whole - end
+    return last == b"\0"
+
+
+def _without_trailing_zeros(chunks: Iterable[bytes], warnings: list[str]) -> Iterator[bytes]:
+    """Hold zeros back until something follows them."""
+    zeros = 0
+    for chunk in chunks:
+        if chunk != bytes(len(chunk)):  # comparing is much faster than stripping
+            for left in range(zeros, 0, -_CHUNK_BYTES):
+                yield bytes(min(left, _CHUNK_BYTES))
+            yield (kept := chunk.rstrip(b"\0"))
+            zeros = -len(kept)
+        zeros += len(chunk)
+    if zeros:
+        warnings.append(dropped_zeros(zeros))
 
 
 def dropped_zeros(count: int) -> str:

@@ -6,6 +6,7 @@ import io
 import itertools
 import lzma
 import os
+import random
 import socket
 import struct
 from compression import zstd
@@ -13,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from gong.harness.cli.skeleton import skeleton_for
 from gong.history import HistoryError, load
 from gong.history.files.opening import opened
 
@@ -45,10 +47,12 @@ def content(path: Path, warnings: list[str] | None = None) -> str:
         gzip.compress(TEXT.encode("utf-16")),
         PLAIN.replace(b"\n", b"\r"),
         zstd.compress(PLAIN),
+        struct.pack("<II3s", 0x184D2A50, 3, b"abc") + zstd.compress(PLAIN),
+        struct.pack("<II", 0x184D2A5F, 0) + zstd.compress(PLAIN),
     ],
     ids=[
         "plain", "mark", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-be", "gzip", "bzip2",
-        "xz", "gzip of utf-16", "carriage returns", "zstd",
+        "xz", "gzip of utf-16", "carriage returns", "zstd", "skippable frame", "last skippable frame",
     ],
 )  # fmt: skip
 def test_text_is_read_the_same_however_it_was_saved(saved: bytes, tmp_path: Path) -> None:
@@ -143,6 +147,58 @@ def test_a_socket_is_rejected_as_a_file(tmp_path: Path, monkeypatch: pytest.Monk
         listening.bind("s")
         with pytest.raises(HistoryError, match="a socket"):
             load("s")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line",
+    [
+        b"May 24 08:30:00 server: nothing has happened here\n",
+        b'{"level": "info", "msg": "nothing has happened here"}\n',
+        b"\x7fELF\0\1\2\3 nothing has happened here\n",
+    ],
+    ids=["log", "JSON log", "binary"],
+)
+def test_a_wrong_archive_is_refused_from_its_beginning(line: bytes, tmp_path: Path) -> None:
+    """Its end is damaged, so anything that read all of it would say so."""
+    path = tmp_path / "log.zst"
+    path.write_bytes((zstd.compress(line * 20_000) * 12)[:-5])
+    with pytest.raises(HistoryError) as caught:
+        load(path)
+    assert "damaged" not in str(caught.value)
+    advice = skeleton_for(str(path), was_loaded=False, model="kv")
+    assert ("nothing has happened" in (advice or "")) == (b"\0" not in line)
+
+
+def test_a_damaged_end_is_reported_to_each_reader(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("gong.history.files.opening._CHUNK_BYTES", 1000)
+    path = tmp_path / "h.gz"
+    path.write_bytes(gzip.compress(PLAIN * 5000)[:-5])
+    with opened(path, []) as file:
+        for _ in range(2):
+            file.seek(0)
+            with pytest.raises(HistoryError, match="damaged or truncated"):
+                file.read()
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_a_copy_reads_and_seeks_like_the_text(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gong.history.files.opening._CHUNK_BYTES", 7)
+    monkeypatch.setattr("gong.history.files.opening._HEAD_BYTES", 20)
+    draw = random.Random(seed)
+    text = PLAIN + b"".join(draw.choices([b"a\n", bytes(3), bytes(30)], k=30))
+    expected, warnings = io.BytesIO(text.rstrip(b"\0")), list[str]()
+    with opened(io.BytesIO(gzip.compress(text)), warnings) as file:
+        for _ in range(20):
+            size, place = draw.randrange(50), draw.randrange(len(text))
+            assert file.read(size) == expected.read(size)
+            assert file.readline() == expected.readline()
+            assert file.tell() == expected.tell()
+            assert file.seek(place) == expected.seek(place)
+        assert file.seek(0, os.SEEK_END) == expected.seek(0, os.SEEK_END)
+    assert len(warnings) == text.endswith(b"\0")
 
 
 def test_a_copy_has_a_bound(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
