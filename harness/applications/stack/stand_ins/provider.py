@@ -41,8 +41,9 @@ class Provider(StandIn):
         url: the address of the real service, at which the fake answers in virtual time.
         id: the field that holds a request's ID, such as "metadata.order", or a function of the
             call. Calls without an ID do not count.
-        idempotency_header: a call that repeats the value of this header gets the first response
-            again, and has no effect.
+        idempotency_header: a call that repeats the value of this header has no effect. It gets the
+            first response again or, if its path or its fields differ, Stripe's 400 with
+            `idempotency_error`.
         responses: for patterns such as "POST /v1/charges/*", a JSON value, or a pair of a status
             and a value. In its strings, `{serial}` and `{FIELD}` are replaced.
         bundles: further files of trusted certificates that an SDK brings with it.

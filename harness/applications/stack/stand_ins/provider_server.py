@@ -55,7 +55,8 @@ class Ledger:
         text, body = _parsed(data, headers.get("content-type", ""))
         fields, serial = dict(_flat(_form(parse_qsl(url.query)) | body)), len(self._calls) + 1
         if first := self._first_with_key(method, url.path, headers):
-            self._compare(first, fields)
+            if change := _change(first, url.path, fields):
+                return self._refuse(f"{method} {url.path}", change)
             return first["status"], first["response"]
         routes = (each for each in self._responses if fnmatchcase(f"{method} {url.path}", each[0]))
         if route := next(routes, None):
@@ -73,27 +74,20 @@ class Ledger:
         return status, response
 
     def _first_with_key(self, method: str, path: str, headers: dict[str, str]) -> Any:  # noqa: ANN401
-        """Return the recorded call that this one repeats, or None."""
+        """Return the recorded call that has used this one's key, or None."""
         key = headers.get(self._key)
         for call in self._calls if key else ():
-            if (call["headers"].get(self._key), call["method"], call["path"]) == (
-                key,
-                method,
-                path,
-            ):
+            # Stripe has one set of keys for all endpoints, but needs keys only for a POST.
+            is_compared = method == "POST" or call["path"] == path
+            if call["headers"].get(self._key) == key and call["method"] == method and is_compared:
                 return call
         return None
 
-    def _compare(self, first: dict[str, Any], fields: dict[str, Any]) -> None:
-        """Some providers refuse a key with other fields and others do not, so this is only a hint."""
-        earlier = first["fields"]
-        names = [name for name in earlier | fields if earlier.get(name) != fields.get(name)]
-        if names:
-            self._remark(
-                f"received {first['method']} {first['path']} again with the same idempotency key, "
-                f"but with another value of {max(names, key=len)}; it repeated its first response, "
-                "but a provider such as Stripe refuses that call"
-            )
+    def _refuse(self, request: str, change: str) -> tuple[int, Any]:
+        """Respond as Stripe does, whose SDKs know this error by its status and its type."""
+        problem = f"its idempotency key was first used {change}"
+        self._remark(f"refused {request} with 400, as Stripe does, because {problem}")
+        return 400, {"error": {"type": "idempotency_error", "message": f"{request}: {problem}"}}
 
     def _remark(self, text: str) -> None:
         with self._file.with_name("remarks.txt").open("a", errors="replace") as file:
@@ -107,6 +101,15 @@ class Ledger:
             if not query and (is_put or path == f"{call['path'].rstrip('/')}/{created}"):
                 return 200, call["response"]
         return 501, {"error": f"gong.Provider has no response to GET {path}; add it to `responses`"}
+
+
+def _change(first: dict[str, Any], path: str, fields: dict[str, Any]) -> str:
+    """Say how an earlier call differs from this one. The result is empty for a retry."""
+    if first["path"] != path:
+        return f"for {first['path']}"
+    earlier = first["fields"]
+    names = [name for name in earlier | fields if earlier.get(name) != fields.get(name)]
+    return f"with another value of {max(names, key=len)}" if names else ""
 
 
 def _decompressed(data: bytes, encodings: str) -> bytes:

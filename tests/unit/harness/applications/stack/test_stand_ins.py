@@ -92,16 +92,27 @@ def test_a_provider_finds_a_field_in_any_body(tmp_path, body, headers):
     assert records_in(tmp_path)[0]["fields"]["a.order"] == "7"
 
 
-def test_a_provider_remarks_on_a_changed_retry_and_on_an_unknown_encoding(tmp_path):
+@pytest.mark.parametrize(
+    ("path", "body", "words"),
+    [("/pay", b"id=1&at=2", "another value of at"), ("/refund", b"id=1&at=1", "used for /pay")],
+)
+def test_a_provider_refuses_a_key_that_another_request_has_used(tmp_path, path, body, words):
+    first = Ledger(tmp_path / RECEIVED, "key", []).answer(
+        "POST", "/pay", {"key": "a"}, b"id=1&at=1"
+    )
     ledger = Ledger(tmp_path / RECEIVED, "key", [])
-    for body in b"id=1&at=1", b"at=1&id=1":
-        ledger.answer("POST", "/", {"key": "a"}, body)
-    assert remarks_in(tmp_path) == []
-    ledger.answer("POST", "/", {"key": "a"}, b"id=1&at=2")
-    ledger.answer("POST", "/", {"content-encoding": "snappy"}, b"\1")
-    changed, unknown = remarks_in(tmp_path)
-    assert "another value of at;" in changed
-    assert "snappy" in unknown
+    status, response = ledger.answer("POST", path, {"key": "a"}, body)
+    assert (status, response["error"]["type"]) == (400, "idempotency_error")
+    assert ledger.answer("POST", "/pay", {"key": "a"}, b"at=1&id=1") == first
+    assert ledger.answer("GET", "/pay/1", {"key": "a"}, b"") == first
+    assert len(records_in(tmp_path)) == 1
+    (remark,) = remarks_in(tmp_path)
+    assert words in remark
+
+
+def test_a_provider_remarks_on_an_unknown_encoding(tmp_path):
+    Ledger(tmp_path / RECEIVED, "", []).answer("POST", "/", {"content-encoding": "snappy"}, b"\1")
+    assert "snappy" in remarks_in(tmp_path)[0]
 
 
 def test_a_provider_names_the_fields_of_calls_without_an_id(tmp_path):
