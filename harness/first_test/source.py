@@ -49,6 +49,11 @@ _CLOCKS: Final = """\
 # Raft and Paxos do not need correct clocks. Remove this if your server does, as for leases.
 varied_faults = ("clock-jump",)
 """
+_PROGRESS: Final = """\
+# The nodes replaced a leader, so a run fails if a connected majority serves no write for this long.
+# That includes a leader that can send but not receive. If your server need not recover from that,
+# or by itself, delete this line. A stall then leaves the run undecided.
+progress_within_s = 30"""
 _WAIT_FOR_FOUNDER: Final = (
     "if node.number == 2:",
     "    time.sleep(5)  # n1 must elect itself before the others can join",
@@ -112,6 +117,8 @@ def complete_test(command: Command, nodes: int, requests: Requests, lessons: Les
         declarations.append(f"value_bytes_max = {limit}  # longer values would not come back whole")
     if requests.cas and not lessons.cas_creates_keys:
         declarations.append("cas_creates_keys = False  # no old value stands for an absent key")
+    if lessons.roles is not None:  # they are known only from a failover
+        declarations.append(_PROGRESS)
     methods = [_leads(requests, lessons)]
     if requests.join:
         joining = _indented(_sending("client.send_until_accepted", requests.join), 2)

@@ -13,6 +13,7 @@ from gong.harness.first_test.command import Command
 from gong.harness.first_test.lessons import Lessons
 from gong.harness.first_test.literals import Code, raw_string, string
 from gong.harness.first_test.requests import Requests
+from gong.harness.first_test.roles import Roles
 from gong.harness.first_test.source import complete_test, skeleton
 
 
@@ -129,6 +130,15 @@ def test_a_client_that_takes_only_a_port_keeps_the_nodes_on_localhost(place, is_
     lessons = Lessons(written="0", found="0 (.*)", attributes={})
     source = complete_test(Command("kv {address}"), 3, requests, lessons)
     assert ('network="proxies"' in source) == is_local
+
+
+@pytest.mark.parametrize("roles", [Roles("won", "lost"), None])
+def test_only_a_server_that_has_failed_over_promises_progress(roles):
+    requests = Requests.parse("lines", put="SET {key} {value}", get="GET {key}")
+    lessons = Lessons(written="OK", found="(.*)", attributes={}, roles=roles)
+    names = {}
+    exec(complete_test(Command("kv {address}"), 3, requests, lessons), names)
+    assert names["Cluster"].progress_within_s == (30 if roles else None)
 
 
 def test_a_joining_command_names_both_nodes():
