@@ -15,6 +15,10 @@ class UserCodeError(Exception):
     """A user's workload, model or fault has a bug. The message gives its file and line."""
 
 
+class Mistake(UserCodeError):
+    """The bug is in the user's code alone, so another run would not help."""
+
+
 class TooFewEffects(UserCodeError):
     """An invariant cannot pass, because too few requests of this run took effect."""
 

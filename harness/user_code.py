@@ -9,7 +9,7 @@ from traceback import walk_tb
 from typing import Any, Final
 
 from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
-from gong.harness.errors import UserCodeError
+from gong.harness.errors import Mistake, UserCodeError
 from gong.introspection.ownership import is_installed, is_users_module, package_of
 
 _CALLERS: Final = ("outcome", "trio")
@@ -18,13 +18,13 @@ _CALLERS: Final = ("outcome", "trio")
 
 @contextmanager
 def user_code(what: str) -> Iterator[None]:
-    """Turn an exception of the block into UserCodeError. `what` is a subject, such as "the load"."""
+    """Turn an exception of the block into a Mistake. `what` is a subject, such as "the load"."""
     try:
         yield
     except UserCodeError:
         raise
     except (Exception, SystemExit) as error:
-        raise UserCodeError(f"{what} raised {with_place(error)}") from error
+        raise Mistake(f"{what} raised {with_place(error)}") from error
 
 
 def with_place(error: BaseException, called: object = None) -> str:

@@ -146,8 +146,9 @@ def perform_and_announce(
 
 
 def announce(finished: FinishedRun, *, as_json: bool) -> None:
-    """Print the result of a run."""
+    """Print the result of a run. Raises InputError if its client has lacked the workload."""
     result = RunResult.of(finished.result)
+    result.require_fit_workload()
     echo(
         msgspec.json.encode(finished.result)
         if as_json

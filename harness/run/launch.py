@@ -116,6 +116,7 @@ def run(
     finished = _conclude(prepared, directory, observed)
     if observed.remarks.signal is not None:
         raise_signal(observed.remarks.signal)  # Ctrl-C must also stop the caller, such as pytest
+    RunResult.of(finished.result).require_fit_workload()
     return finished
 
 

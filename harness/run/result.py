@@ -8,9 +8,10 @@ from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
 from gong.conclusion import Conclusion, conclude
-from gong.findings import Finding, Outcome
+from gong.findings import Finding, Kind, Outcome
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.diagnosis.recurrence import Recurrence
+from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.interface import Kill
@@ -421,6 +422,16 @@ class RunResult(Struct, frozen=True, kw_only=True):
     def findings_of(self, level: str) -> list[Finding]:
         """Return the findings of one level, such as "note"."""
         return [each for each in self.findings if each.level == level]
+
+    @property
+    def is_unfit(self) -> bool:
+        """Whether the client has lacked a method that the workload needs."""
+        return any(each.kind == Kind.UNFIT_WORKLOAD for each in self.findings)
+
+    def require_fit_workload(self) -> None:
+        """Raise InputError if the run is unfit. Only a running cluster has a client to look at."""
+        if self.is_unfit:
+            raise InputError(f"--workload: {self.reason}")
 
     def as_json(self) -> dict[str, Any]:
         """Return the JSON form."""

@@ -24,7 +24,7 @@ from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.interface import System
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.concurrency.waiting import move_on_when, until
-from gong.harness.errors import NeverHealthy, StartError, UserCodeError
+from gong.harness.errors import Mistake, StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
 from gong.harness.faults.coverage.housekeeping import Survey
@@ -39,6 +39,7 @@ from gong.harness.faults.selection import never_injected
 from gong.harness.faults.traits import Need
 from gong.harness.files.log_times import timing_logs
 from gong.harness.planning.episodes.plans import FAILOVER_S
+from gong.harness.run.checks.mistakes import kind_of_problem
 from gong.harness.run.facts import declared_facts, why_facts_are_unused
 from gong.harness.run.job import Allowance
 from gong.harness.run.observations import DRAINING, Observed, Progress, Remarks
@@ -172,7 +173,7 @@ async def _open_and_run(
 ) -> None:
     try:
         owner = prepared.system.topology.terms.system
-        with blaming_methods(System, owner, UserCodeError, _PROBLEMS), bare_errors(*_PROBLEMS):
+        with blaming_methods(System, owner, Mistake, _PROBLEMS), bare_errors(*_PROBLEMS):
             async with open_testbed(prepared.system, context) as testbed:
                 run = _Run(prepared, testbed, context, watch, keeps=keep is not None)
                 on_open(run)
@@ -185,6 +186,7 @@ async def _open_and_run(
                     run.halt_after_alarm()
     except _PROBLEMS as error:
         context.remarks.problem = _message_of(error)
+        context.remarks.problem_kind = kind_of_problem(error)
 
 
 def _message_of(error: Exception) -> str:
@@ -326,8 +328,7 @@ class _Run:
             self._startup_s = self._topology.restart_guess_s(trio.current_time() - began)
         except StartError as error:
             self._remarks.problem = _message_of(error)
-            if isinstance(error, NeverHealthy):
-                self._remarks.problem_kind = Kind.NEVER_HEALTHY
+            self._remarks.problem_kind = kind_of_problem(error)
             return
         async with self._tested.watched():
             self._remarks.problem = problem or await self._tested.wait_ready()

@@ -103,6 +103,7 @@ class Search:
         if result.run is not None:
             RunDirectory(Path(result.run)).write_result(result)
             _write_report(result.run)
+        result.require_fit_workload()
         return result
 
     def _search(self, show: Callable[[], Awaitable[None]]) -> RunResult:

@@ -110,6 +110,8 @@ class Tally:
     _totals: Totals = field(default_factory=Totals)
     _successes: Successes = field(default_factory=Successes)
     _empty_runs: int = 0
+    _has_mistake: bool = False
+    """Whether a run has shown a mistake in the test. That run is then `_suspect`."""
     _votes: Counter[str] = field(default_factory=Counter)
     """The outcomes of the new runs. Stored steps that no longer fit say nothing about the test."""
     _has_threads: set[bool] = field(default_factory=set)
@@ -153,7 +155,7 @@ class Tally:
     @property
     def _is_hopeless(self) -> bool:
         in_vain = max((row.runs for row in self._coverage.missed(Due.OPERATION)), default=0)
-        return self._empty_runs + in_vain == self.runs >= _EMPTY_RUNS_MAX
+        return self._has_mistake or self._empty_runs + in_vain == self.runs >= _EMPTY_RUNS_MAX
 
     @property
     def owes_essentials(self) -> bool:
@@ -265,7 +267,7 @@ class Tally:
             self._successes.add(result)
             self._add_notes(result)
         else:
-            self._add_undecided(result)
+            self._add_undecided(result, is_retry=retry is not None)
         held = [*self._held, result]
         needed = {*map(id, (self._suspect, self._latest.get("undecided"), *self.examples()))}
         self._held = [each for each in held if id(each) in needed]
@@ -295,13 +297,18 @@ class Tally:
         runs = (*self._coverage.runs, *self._remarks.runs, *self._known.runs)
         return [*{each.run: each for each in runs}.values()]
 
-    def _add_undecided(self, result: RunResult) -> None:
+    def _add_undecided(self, result: RunResult, *, is_retry: bool) -> None:
         if not result.ok or any(each.kind in Column.EMPTY.kinds for each in result.findings):
             self._empty_runs += 1
         if not _idle_faults(result):
             reasons = (replace(f, left_undecided=True, untested="") for f in why_no_pass(result))
             self._remarks.add(result, reasons)
-        if _suspicion(result) > (_suspicion(self._suspect) if self._suspect else 0):
+        if self._has_mistake:
+            return
+        # Stored steps may have a workload that the test has dropped since.
+        self._has_mistake = _shows_mistake(result) or (result.is_unfit and not is_retry)
+        highest = _suspicion(self._suspect) if self._suspect else 0
+        if self._has_mistake or _suspicion(result) > highest:
             self._suspect = result
 
     def _add_failure(self, result: RunResult, retry: Retry | None) -> list[RunResult]:
@@ -432,7 +439,9 @@ class Tally:
         searched = self._extent(places)
         if deciding is not None:
             notes = []
-            if self._is_hopeless and not self.outcomes["passed"]:
+            if self._has_mistake:
+                notes.append("The search ended at its first run with a mistake in the test.")
+            elif self._is_hopeless and not self.outcomes["passed"]:
                 notes.append(
                     f"The search gave up, because its first {self.runs} runs were all undecided."
                 )
@@ -560,6 +569,12 @@ def _was_cut_short_as_known(result: RunResult) -> bool:
 def _is_costly(result: RunResult) -> bool:
     """Return whether the search has ended a run for its cost, which says nothing about the test."""
     return any(each.kind == Kind.COSTLY_RUN for each in result.findings)
+
+
+def _shows_mistake(result: RunResult) -> bool:
+    """Return whether the test has a bug. An invariant may also raise because its run was cut short."""
+    found = result.findings
+    return any(each.kind == Kind.MISTAKE and each.level == found[0].level for each in found)
 
 
 def _suspicion(result: RunResult) -> int:

@@ -9,7 +9,7 @@ import msgspec
 
 from gong.checker import Model, find_model
 from gong.checker.models.built_in import is_built_in, traits_of
-from gong.harness.errors import UserCodeError
+from gong.harness.errors import Mistake
 from gong.harness.user_code import place_of_string, user_code
 from gong.harness.workloads.catalogue import find_workload
 from gong.harness.workloads.load import LOG, Answered, Around, Context, Load, NotYet, Request, Step
@@ -30,7 +30,7 @@ def model_of(workload: Workload) -> Model | None:
 def fitted(workload: Workload | str, methods: Collection[str], *, keys: int | None) -> Workload:
     """Return the workload as clients with these methods run it. `keys` is for a built-in one.
 
-    This raises WorkloadError. The loads of a user's workload raise UserCodeError when they run.
+    This raises WorkloadError. The loads of a user's workload raise a Mistake when they run.
     """
     if isinstance(workload, str):
         return find_workload(workload, methods=methods, keys=keys)
@@ -71,14 +71,12 @@ class CustomLoad(Around):
             case (Request() as request, Load() as after):
                 if request.f != LOG and (problem := self._problem(request, context)):
                     place = place_of_string(request.f, self.file) or Path(self.file).name
-                    raise UserCodeError(
-                        f"the load requested {request.f!r} ({place}), but {problem}"
-                    )
+                    raise Mistake(f"the load requested {request.f!r} ({place}), but {problem}")
                 if request.method is None and request.f not in self.updates:
                     request = replace(request, method=request.f)
                 return request, replace(self, load=after, number=self.number + 1)
             case _:
-                raise UserCodeError(
+                raise Mistake(
                     f"the load returned {step!r}; expected (request, load), NotYet or None"
                 )
 

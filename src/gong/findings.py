@@ -254,6 +254,8 @@ class Kind(StrEnum):
     """A search has stopped a run that used too much CPU time."""
     MISTAKE = "mistake in the test"
     """The test, its adapter or its client has a bug."""
+    UNFIT_WORKLOAD = "unfit workload"
+    """The client lacks a method that the workload needs. Only a suite reports that as a result."""
     INTERNAL_ERROR = "internal error"
     """gong has a bug."""
 

@@ -5,7 +5,10 @@ from dataclasses import replace
 from tests.generated.case import BUSY
 
 _WRONG_DATA = ("violation", "broken invariant", "lost data")
-_NO_START = {"undecided": ("cut short", "never healthy"), "failed": ("server exited",)}
+_NO_START = {
+    "undecided": ("cut short", "never healthy", "mistake in the test"),
+    "failed": ("server exited",),
+}
 _MISTAKE = {"undecided": ("cut short", "mistake in the test")}
 _NEVER_SERVED = ("no success", "never worked", "cut short")
 
@@ -71,13 +74,16 @@ def _of_unserved(case):
 
 def _of_test(case):
     if case.step == "invariant":
-        return {"undecided": ("not checked",)}
+        return {"undecided": ("not checked", "mistake in the test")}
     if case.behaviour == "nothing":
-        return {"failed": _WRONG_DATA, "undecided": ("not checked", "unconfirmed violation")}
+        return {
+            "failed": _WRONG_DATA,
+            "undecided": ("not checked", "unconfirmed violation", "mistake in the test"),
+        }
     if case.step in ("write", "read") and case.behaviour != "crash":
         return _of_unserved(case)  # gong cannot tell these errors from those of a server
     if case.step == "inject":
-        return {"undecided": ("cut short", "too quiet")}
+        return {"undecided": (*_MISTAKE["undecided"], "too quiet")}
     return {"undecided": (*_MISTAKE["undecided"], "never healthy")}
 
 

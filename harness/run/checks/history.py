@@ -37,7 +37,7 @@ from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable, Statistics, formal_verdict
 from gong.findings import UNLESS_FAILED, Finding, Kind, Level
-from gong.harness.errors import TooFewEffects, UserCodeError
+from gong.harness.errors import Mistake, TooFewEffects, UserCodeError
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import Checked, EndedRun, findings, hints
 from gong.harness.run.checks.first_loss import first_loss
@@ -247,7 +247,7 @@ def check_model(model: Model, history: History, guarantee: str, budget: Budget) 
         cause = (isinstance(why, CheckerError) and why.__cause__) or why
         if not is_built_in(model) and place_in_user_code(cause):
             reason = f"the model {model.name} raised {with_place(cause)}"
-            return Undecided(reason, doubt=Kind.NOT_CHECKED)
+            return Undecided(reason, doubt=Kind.MISTAKE)
         if isinstance(why, CheckerError):  # the model cannot interpret the responses
             return Undecided(str(why), doubt=Kind.NOT_CHECKED)
         raise
@@ -306,6 +306,7 @@ def _check_invariants(
                 return Undecided(reason, doubt=Kind.MISTAKE)
     except UserCodeError as mistake:
         is_empty = isinstance(mistake, TooFewEffects)
-        return Undecided(str(mistake), lacks_operations=is_empty, doubt=Kind.NOT_CHECKED)
+        kind = Kind.MISTAKE if isinstance(mistake, Mistake) else Kind.NOT_CHECKED
+        return Undecided(str(mistake), lacks_operations=is_empty, doubt=kind)
     has_time = isinstance(verdict, Invalid) and verdict.counterexample.operations
     return with_faults(verdict, history, is_of_state=True) if has_time else verdict

@@ -17,7 +17,7 @@ from gong.checker.guarantees.tally import Tally
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.findings import Kind
-from gong.harness.errors import TooFewEffects, UserCodeError
+from gong.harness.errors import Mistake, TooFewEffects, UserCodeError
 from gong.harness.run.observations import Quiet
 from gong.harness.user_code import user_code
 from gong.harness.workloads.effects import DUPLICATE, SURPLUS, Effects, Summary, Violation
@@ -381,7 +381,7 @@ def _parsed(finding: object, name: str) -> _Finding:
             return [operation], message.removesuffix(".")
         case ([*cited], str(message)) if all(isinstance(each, Operation) for each in cited):
             return cited, message.removesuffix(".")
-    raise UserCodeError(
+    raise Mistake(
         f"the invariant {name} reported {finding!r:.200}; expected a message or "
         "(operation, message)"
     )

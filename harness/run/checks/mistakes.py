@@ -19,10 +19,12 @@ from gong.checker.model import as_written, defines
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.names import PUTS
 from gong.checker.support.user_code import place_at, place_of_definition
+from gong.findings import Kind
 from gong.harness.adapters.embedded_host import source_of
 from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.cluster.clients import READS
-from gong.harness.errors import UserCodeError
+from gong.harness.cluster.interface import DEFECTS
+from gong.harness.errors import Mistake, NeverHealthy, UserCodeError
 from gong.harness.run.checks.invariants import check_invariants
 from gong.harness.run.observations import ClientOutline
 from gong.harness.user_code import compared_strings, syntax_at, syntax_of
@@ -80,19 +82,27 @@ def find_mistake(
 
 def _without_return(history: History, client: ClientOutline) -> dict[str, str]:
     """Return a message for each operation whose method cannot return a result."""
-    found = {}
-    for f in sorted({o.f for o in history.operations if o.outcome is Outcome.OK} - UPDATES):
-        if (source := client.get(f)) is None:
-            continue
-        syntax = syntax_at(*source)
-        if isinstance(syntax, ast.FunctionDef | ast.AsyncFunctionDef) and not any(
-            isinstance(node, ast.Return) and node.value for node in ast.walk(syntax)
-        ):
-            found[f] = (
-                f"the check needs the result of {f}, but the client's method has no `return` "
-                f"({place_at(*source[:2])})"
-            )
-    return found
+    served = {o.f for o in history.operations if o.outcome is Outcome.OK} - UPDATES
+    return {f: text for f in sorted(served) if (text := missing_return(f, client))}
+
+
+def missing_return(f: str, client: ClientOutline) -> str | None:
+    """Describe the method of an operation, if it cannot return a result."""
+    source = client.get(f)
+    syntax = syntax_at(*source) if source else None
+    if source is None or not isinstance(syntax, ast.FunctionDef | ast.AsyncFunctionDef):
+        return None
+    if any(isinstance(node, ast.Return) and node.value for node in ast.walk(syntax)):
+        return None
+    place = place_at(*source[:2])
+    return f"the check needs the result of {f}, but the client's method has no `return` ({place})"
+
+
+def kind_of_problem(error: BaseException) -> Kind:
+    """Return the kind of finding for an error that has ended a run."""
+    if isinstance(error, Mistake) or isinstance(error.__cause__, DEFECTS):
+        return Kind.MISTAKE
+    return Kind.NEVER_HEALTHY if isinstance(error, NeverHealthy) else Kind.CUT_SHORT
 
 
 def _of_invariants(

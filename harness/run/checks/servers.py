@@ -33,7 +33,8 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
     busy = run.observed.setting.busy
     if busy and not busy.is_hung and busy.cpu_s >= _BUSY_MIN_S and run.observed.healing.stuck:
         yield from hints([str(busy)])
-    if defects := run.observed.ends.defects:
+    told = problem if problem and run.observed.remarks.problem_kind is Kind.MISTAKE else ""
+    if defects := [each for each in run.observed.ends.defects if each not in told]:
         yield Finding(
             Level.INCOMPLETE,
             f"the {run.topology.terms.client} has a bug: {'; '.join(defects)}",

@@ -1,12 +1,14 @@
 """A run with an adapter, which calls the phases in the modules `adapter_*` and keeps their results."""
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import replace
 
-from gong.harness.cluster.clients import Client
+from gong.findings import Kind
+from gong.harness.cluster.clients import READS, Client
 from gong.harness.cluster.final_reads import Service
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.run.observations import Loaded, Quiet
+from gong.harness.run.phases.adapter_bugs import Bugs
 from gong.harness.run.phases.adapter_clients import Clients
 from gong.harness.run.phases.adapter_end import collect_ends
 from gong.harness.run.phases.adapter_healing import (
@@ -69,6 +71,10 @@ class AdapterRun(ClusterRun):
         self._clients = Clients(cluster, context, topology, processes)
         self._value_bytes_max: int | None = cluster.system.value_bytes_max
         self._initial_reads = InitialReads()
+        self._unfit = Kind.CUT_SHORT
+        """The kind of the problem that `fit` has returned."""
+        self._reads: Collection[str] = ()
+        """The operations that need a result. For a user's workload, only the final check can tell."""
         self.client: object = None
         """One of the adapter's clients."""
         self.workload: Workload
@@ -89,6 +95,7 @@ class AdapterRun(ClusterRun):
         context = self._context
         workload = context.test.own_workload or context.options.workload
         if (problem := await self.fit(workload, keys=context.options.keys)) is not None:
+            context.remarks.problem_kind = self._unfit
             return problem
         tried = await try_values(self.cluster, context, self.workload, self.client)
         self._started = replace(self._started, knows_absent=tried.knows_absent)
@@ -107,8 +114,10 @@ class AdapterRun(ClusterRun):
             )
         except Unfit as unfit:
             self._started = replace(unfit.started, program=program)
+            self._unfit = unfit.kind
             return str(unfit)
         self._started = replace(started, program=program)
+        self._reads = READS if isinstance(workload, str) else ()
         self._loaded = Loaded(asked=self.workload.operations)
         return None
 
@@ -148,6 +157,7 @@ class AdapterRun(ClusterRun):
             service=self._service,
             sole_writer=self.cluster.sole_writer,
             client_type=type(self.client),
+            bugs=Bugs(self.cluster, self._topology, self._started.client, self._reads),
             stop=self.control.stop,
         )
         # A load that is cancelled returns nothing.

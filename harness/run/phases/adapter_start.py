@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 import trio
 from msgspec import structs
 
+from gong.findings import Kind
 from gong.harness.adapters.text_clients import CommandClient, TextClient
 from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.interface import DEFECTS, Node, System
@@ -42,8 +43,11 @@ async def start_nodes(cluster: SystemCluster, progress: Progress) -> None:
 class Unfit(Exception):
     """The workload cannot run, because no client can be created or because it lacks a method."""
 
-    def __init__(self, problem: str, started: Started | None = None) -> None:
+    def __init__(
+        self, problem: str, started: Started | None = None, kind: Kind = Kind.CUT_SHORT
+    ) -> None:
         super().__init__(problem)
+        self.kind: Final = kind
         self.started: Final = started or Started()
         """It describes the adapter's client, if one could be created."""
 
@@ -84,13 +88,13 @@ async def fit_workload(
                 methods -= {"cas", "delete", "append"}
             return Fitted(fitted(workload, methods, keys=keys), made, started)
         except WorkloadError as error:
-            raise Unfit(str(error), started) from error
+            raise Unfit(str(error), started, Kind.UNFIT_WORKLOAD) from error
         except trio.TooSlowError as error:
             raise Unfit(f"{creating} took more than {limit_s:.0f} s") from error
         except Exception as error:
             problems.append(f"{creating} raised {with_place(error)}")
             if isinstance(error, DEFECTS):
-                raise Unfit(problems[-1], started) from error
+                raise Unfit(problems[-1], started, Kind.MISTAKE) from error
         finally:
             await probe.close()
     raise Unfit(problems[0])
@@ -168,6 +172,7 @@ async def read_initially(
     client = clients.create(0).with_recorder(scratch)
     served, error = await _read_until_error(workload, client, context.progress)
     if topology.serves_when_healthy and client.defects:
+        context.remarks.problem_kind = Kind.MISTAKE
         return InitialReads(problem=f"the client has a bug: {client.defects[0]}")
     # The load may retire their process.
     events = [structs.replace(each, process=UNUSED_PROCESS) for each in scratch.events]

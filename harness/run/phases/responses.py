@@ -10,6 +10,7 @@ from gong.harness.cluster.clients import Client
 from gong.harness.cluster.final_reads import Service
 from gong.harness.cluster.sole_writer import SoleWriter
 from gong.harness.run.checks.refusals import has_own_operations, predictions_of
+from gong.harness.run.phases.adapter_bugs import Bugs
 from gong.harness.run.phases.never_worked import FirstSuccesses
 from gong.harness.run.phases.rate_limits import RateLimits
 from gong.harness.run.phases.recovery import Recovery
@@ -33,9 +34,10 @@ class Responses:
         service: Service,
         sole_writer: SoleWriter | None,
         client_type: type,
+        bugs: Bugs,
         stop: trio.Event,
     ) -> None:
-        """`stop` ends the load, if a client of `client_type` cannot perform some operation."""
+        """`stop` ends the load after one of `bugs`, or if a client cannot perform some operation."""
         self.recovery: Final = recovery
         self.rate_limits: Final = RateLimits(lambda: bool(context.fault_stats.faults))
         self.spare_writes: Final = SpareWrites(workload)
@@ -46,7 +48,7 @@ class Responses:
         )
         self._accesses, self._context = workload.accesses, context
         self._service, self._sole_writer = service, sole_writer
-        self._describe, self._stop = partial(raised_by, client_type), stop
+        self._describe, self._bugs, self._stop = partial(raised_by, client_type), bugs, stop
 
     def worker(self, client: Client, *, is_final: bool = False) -> Worker:
         """Return a worker for the load, or for the final reads."""
@@ -59,6 +61,8 @@ class Responses:
             response = await send(request)
             self._note_writer(client, request, response, called)
             self.spare_writes.follow(request, response)
+            if not is_final and (bug := self._bugs.after(client, request.f, response)):
+                self._end_run(bug, Kind.MISTAKE)
             self._note_first_success(client, request, response, is_final=is_final)
             is_write = self._accesses.of(request.f, request.value) is Access.WRITE
             is_ok, is_early = isinstance(response, Ok), not stats.faults
@@ -117,11 +121,14 @@ class Responses:
             client.defects.append(problem)  # this ends the final reads
 
     def _give_up(self, problem: str | None) -> None:
-        remarks = self._context.remarks
-        if problem and not remarks.problem:
+        if problem:
             advice = "Check the client's method, or give the system more time to start"
-            remarks.problem = f"{problem}. {advice}"
-            remarks.problem_kind = Kind.NO_SUCCESS
+            self._end_run(f"{problem}. {advice}", Kind.NO_SUCCESS)
+
+    def _end_run(self, problem: str, kind: Kind) -> None:
+        remarks = self._context.remarks
+        if not remarks.problem:
+            remarks.problem, remarks.problem_kind = problem, kind
             self._stop.set()
 
 

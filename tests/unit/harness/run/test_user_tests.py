@@ -148,6 +148,54 @@ def test_a_mistake_during_the_run_is_undecided_and_names_its_line(old):
     finished = gong.run(loaded())
     assert finished.outcome == "undecided"
     assert f"NameError: name 'typo' is not defined ({place})" in finished.result["reason"]
+    assert finished.result["findings"][0]["kind"] == "mistake in the test"  # it ends a search
+
+
+KV = """
+import gong
+
+class Store(gong.System):
+    nodes, values = 1, {}
+
+    def client(self, node):
+        return Client()
+
+class Client:
+    def put(self, key, value):
+        Store.values[key] = value
+
+    def get(self, key):
+        return Store.values.get(key)
+
+test = gong.Test(Store, "kv", clients=1, keys=1, rate=100, time_limit_s=3600)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        (".get(key)", ".get(key, '').encode()", "TypeError: get returned b'"),
+        ("return Store.values", "Store.values", "the check needs the result of get"),
+        ("{}", "{}\n    def leads(self, node): typo", "the adapter's leads() raised NameError"),
+    ],
+)
+def test_a_bug_in_the_adapter_ends_the_load_at_once(old, new, message):
+    Path("tickets.py").write_text(KV.replace(old, new))
+    result = gong.run(loaded()).result
+    assert result["reason"].startswith(f"the adapter has a bug: {message}")
+    assert result["findings"][0]["kind"] == "mistake in the test"
+    assert result["operations"] < 1000
+
+
+@pytest.mark.slow
+def test_a_workload_that_the_client_lacks_is_an_error_in_the_arguments():
+    Path("tickets.py").write_text(KV)
+    words = "--workload: workload set needs a client with"
+    with pytest.raises(InputError, match=words):
+        gong.run(loaded(), workload="set")
+    with pytest.raises(InputError, match=words):
+        run("tickets.py", "--workload", "set")
 
 
 @pytest.mark.slow

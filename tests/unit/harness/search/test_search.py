@@ -139,6 +139,24 @@ def test_a_test_that_cannot_run_does_not_use_up_the_time(runs, gong, reason, ok)
     assert "The search gave up" in done.out
 
 
+@pytest.mark.parametrize(
+    ("kinds", "code", "count"),
+    [
+        ({"mistake in the test": "incomplete"}, 2, 3),
+        ({"too quiet": "inconclusive", "mistake in the test": "inconclusive"}, 2, 3),
+        ({"cut short": "incomplete", "mistake in the test": "inconclusive"}, 1, 5),
+        ({"unfit workload": "incomplete"}, 254, 3),
+    ],
+)
+def test_a_search_ends_at_its_first_run_with_a_mistake(runs, gong, kinds, code, count):
+    found = [{"kind": kind, "level": level} for kind, level in kinds.items()]
+    mistaken = {"outcome": "undecided", "reason": "a typo", "findings": found}
+    runs.fields = lambda seed: {3: mistaken, 5: {"outcome": "failed"}}.get(seed, {})
+    done = gong(*SEARCH, "--search=3600")
+    assert (done.code, len(runs.calls)) == (code, count)
+    assert code == 1 or "a typo" in done.out + done.err
+
+
 def test_an_interrupted_search_is_undecided_and_keeps_no_run(runs, gong):
     runs.interrupts = True
     done = gong(*SEARCH, "--search=3600")
