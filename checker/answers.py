@@ -15,7 +15,7 @@ from enum import Enum
 from functools import cache
 from typing import Any, Final
 
-from gong.checker.values import NOT_A_NUMBER, Value, show, token
+lazy from gong.checker.values import NOT_A_NUMBER, Value, show, token
 
 
 class Answer(Enum):

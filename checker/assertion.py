@@ -3,15 +3,22 @@
 from collections.abc import Iterable, Iterator, Sequence
 lazy from concurrent.futures import Executor
 
-from gong.checker.budget import Budget
-from gong.checker.check import check
 from gong.checker.formal import INITIAL, Initial, as_model
-from gong.checker.input.keys import with_keys_for
-from gong.checker.model import Model
-from gong.checker.stages.case import HasOperations
-from gong.checker.values import Value
-from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
-from gong.history import Operation, Recording
+lazy from gong.checker.budget import Budget
+lazy from gong.checker.check import check
+lazy from gong.checker.input.keys import with_keys_for
+lazy from gong.checker.model import Model
+lazy from gong.checker.stages.case import HasOperations
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import (
+    Invalid,
+    Linearizable,
+    NotLinearizable,
+    Undecided,
+    Valid,
+    Verdict,
+)
+lazy from gong.history import Operation, Recording
 
 
 class ConsistencyError(AssertionError):

@@ -10,8 +10,8 @@ from typing import Any, Final, Self
 
 from msgspec import Struct
 
-from gong.checker.errors import UnsupportedError
-from gong.history.schema.header import DEADLINE, DECLARED
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.history.schema.header import DEADLINE, DECLARED
 
 _STAMPS: Final = "stamps"
 _DEADLINE: Final = "deadline"

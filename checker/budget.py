@@ -20,7 +20,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from gong.history.memory import (
+lazy from gong.history.memory import (
     MEGABYTE,
     limit_reason,
     peak_resident_mb,

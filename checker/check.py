@@ -3,15 +3,15 @@
 from collections.abc import Iterable, Sequence
 lazy from concurrent.futures import Executor
 
-from gong.bugs import noting_bugs
-from gong.checker.budget import Budget
 from gong.checker.formal import INITIAL, Initial, case_of, verdict_on
-from gong.checker.known.conclusion import Declared
-from gong.checker.model import Model
-from gong.checker.stages.case import HasOperations
-from gong.checker.values import Value
-from gong.checker.verdict import Verdict
-from gong.history import Operation
+lazy from gong.bugs import noting_bugs
+lazy from gong.checker.budget import Budget
+lazy from gong.checker.known.conclusion import Declared
+lazy from gong.checker.model import Model
+lazy from gong.checker.stages.case import HasOperations
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import Verdict
+lazy from gong.history import Operation
 
 
 def check(

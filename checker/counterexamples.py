@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
-from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
-from gong.checker.explain.wording.phrases import is_over
-from gong.checker.explain.wording.timeline import THEN, where
-from gong.checker.values import Value, show
-from gong.checker.verdict import Counterexample
 from gong.history import Operation
+lazy from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
+lazy from gong.checker.explain.wording.phrases import is_over
+lazy from gong.checker.explain.wording.timeline import THEN, where
+lazy from gong.checker.values import Value, show
+lazy from gong.checker.verdict import Counterexample
 
 Line = tuple[Operation, str]
 """An operation of an explanation, and what to say about it."""

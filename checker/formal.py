@@ -5,29 +5,30 @@ Checks that serve another check, and tests that compare engines, need only this 
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
-lazy from concurrent.futures import Executor
+lazy from concurrent.futures import Executor, ProcessPoolExecutor
 
-from gong.checker import pipeline
-from gong.checker.assumptions import Assumptions
-from gong.checker.budget import Budget, sharing_memory, with_memory_limit
-from gong.checker.errors import UnsupportedError
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.arguments import validate_arguments, validate_budget
-from gong.checker.input.faithful import trusting_recorder_of
-from gong.checker.input.keys import with_keys_for, without_split
-from gong.checker.input.reading import Reading
-from gong.checker.input.ties import without_ties
 from gong.checker.linearizability.search import NATIVE, REFERENCE
 from gong.checker.model import Model
-from gong.checker.stages.case import Case, HasOperations, Options, listed
-from gong.checker.stages.readings import doubt_from
-from gong.checker.support.indices import indices_of
-from gong.checker.support.native_part import native_part, no_native_engine
-from gong.checker.values import Value
-from gong.checker.verdict import Linearizable, Undecided, Verdict
-from gong.findings import Kind
-from gong.history import Operation
+lazy from gong.checker import pipeline
+lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.budget import Budget, sharing_memory, with_memory_limit
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.arguments import validate_arguments, validate_budget
 lazy from gong.checker.input.exceptions import with_all_exceptions
+lazy from gong.checker.input.faithful import trusting_recorder_of
+lazy from gong.checker.input.keys import with_keys_for, without_split
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.input.ties import without_ties
+lazy from gong.checker.models.by_name import find_model
+lazy from gong.checker.stages.case import Case, HasOperations, Options, listed
+lazy from gong.checker.stages.readings import doubt_from
+lazy from gong.checker.support.indices import indices_of
+lazy from gong.checker.support.native_part import native_part, no_native_engine
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import Linearizable, Undecided, Verdict
+lazy from gong.findings import Kind
+lazy from gong.history import Operation
 
 ENGINES: Final = ("auto", NATIVE, REFERENCE)
 CONSISTENCIES: Final = Model.guarantees
@@ -110,8 +111,6 @@ def as_model(model: Model | str) -> Model:
     """Return the model itself, or the one that has this name."""
     if not isinstance(model, str):
         return model
-    from gong.checker.models.by_name import find_model  # noqa: PLC0415 - only for a name
-
     return find_model(model)
 
 
@@ -129,8 +128,6 @@ def _processes(executor: Executor | None) -> int:
     """Return how many processes the executor has on this machine. Each has a limit of its own."""
     if executor is None:
         return 1
-    from concurrent.futures import ProcessPoolExecutor  # noqa: PLC0415 - only with an executor
-
     return vars(executor)["_max_workers"] if isinstance(executor, ProcessPoolExecutor) else 1
 
 

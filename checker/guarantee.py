@@ -9,11 +9,11 @@ about a whole history. A model for one of them implements `decide` instead, and 
 from abc import abstractmethod
 from typing import ClassVar, final
 
-from gong.checker.errors import ModelError
 from gong.checker.model import Action, Model, State, copy_with
-from gong.checker.values import Value
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History
 
 
 class GuaranteeModel(Model):

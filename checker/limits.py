@@ -26,7 +26,7 @@ from time import monotonic
 from types import TracebackType
 from typing import Final, Self
 
-from gong.checker.budget import Budget, Meter
+lazy from gong.checker.budget import Budget, Meter
 
 _EVERY: Final = 4096
 """The maximum number of items between two polls: about 10 ms if each item is an operation."""

@@ -11,25 +11,28 @@ from typing import Any, Final, Protocol, runtime_checkable
 
 from msgspec import json
 
-from gong.checker.answers import is_unused
-from gong.checker.budget import Meter, with_memory_limit
-from gong.checker.doubting.readings import keys_of, twins
-from gong.checker.doubting.recording import WALL_CLOCK, mixed_clocks, without_key
-from gong.checker.errors import CheckerError
-from gong.checker.formal import check
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.beginning import first_rows, place_of
-from gong.checker.input.coverage import never_succeeded
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import annotators_in
-from gong.checker.input.ties import tick_of
-from gong.checker.input.unkeyed import is_unset
-from gong.checker.limits import LimitReached, limited
-from gong.checker.model import Model, as_written, defines
-from gong.checker.models.built_in import is_built_in, traits_of
 from gong.checker.models.names import GETS, OVERWRITES, PUTS, an_operation
-from gong.checker.values import show, token
-from gong.checker.verdict import (
+lazy from gong.checker.answers import is_unused
+lazy from gong.checker.budget import Meter, with_memory_limit
+lazy from gong.checker.doubting.readings import keys_of, twins
+lazy from gong.checker.doubting.recording import WALL_CLOCK, mixed_clocks, without_key
+lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.formal import check
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.beginning import first_rows, place_of
+lazy from gong.checker.input.class_mistakes import class_advice
+lazy from gong.checker.input.coverage import never_succeeded
+lazy from gong.checker.input.guards import timeout_warnings
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.scope import annotators_in
+lazy from gong.checker.input.ties import tick_of
+lazy from gong.checker.input.unkeyed import is_unset
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.model import Model, as_written, defines
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.values import show, token
+lazy from gong.checker.verdict import (
     Invalid,
     Linearizable,
     NotLinearizable,
@@ -39,10 +42,10 @@ from gong.checker.verdict import (
     Verdict,
     formal_verdict,
 )
-from gong.history import History, Operation, Outcome
-from gong.history.operation import READS
-from gong.history.schema.kinds import meaning_of
-from gong.plurals import count_of
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.operation import READS
+lazy from gong.history.schema.kinds import meaning_of
+lazy from gong.plurals import count_of
 
 OPERATIONS_MAX: Final = 50_000
 """The number of operations to examine. A recorder's mistakes appear early, and lint must be fast.
@@ -168,9 +171,6 @@ def _few_successes(counts: Statistics) -> Iterator[str]:
 
 
 def _advice(operations: list[Operation], model: Model) -> list[str]:
-    from gong.checker.input.class_mistakes import class_advice  # noqa: PLC0415 - only for a user's model
-    from gong.checker.models.classes.model import class_model  # noqa: PLC0415
-
     if (own := class_model(model)) is not None:
         # The check has used up its time, and a method may be slow.
         meter = Meter(with_memory_limit(None))
@@ -181,8 +181,6 @@ def _advice(operations: list[Operation], model: Model) -> list[str]:
 
 def _failed_timeouts(history: History, verdict: Verdict | None) -> Iterator[str]:
     if isinstance(verdict, NotLinearizable | Invalid):
-        from gong.checker.input.guards import timeout_warnings  # noqa: PLC0415 - only for a violation
-
         yield from timeout_warnings(history, verdict.counterexample)
 
 

@@ -29,13 +29,13 @@ from typing import Any, ClassVar, Final, final
 
 from msgspec import Struct
 
-from gong.checker.answers import Answers, normalize_result, problem as answer_problem
-from gong.checker.errors import ModelError, StepError, UnsupportedError
-from gong.checker.limits import LimitReached, check_time
-from gong.checker.support.initial_states import UnknownFormError, state_like
-from gong.checker.support.user_code import place_of_definition
-from gong.checker.values import Value, show, token, value_of
-from gong.history import Operation, Outcome
+lazy from gong.checker.answers import Answers, normalize_result, problem as answer_problem
+lazy from gong.checker.errors import ModelError, StepError, UnsupportedError
+lazy from gong.checker.limits import LimitReached, check_time
+lazy from gong.checker.support.initial_states import UnknownFormError, state_like
+lazy from gong.checker.support.user_code import place_of_definition
+lazy from gong.checker.values import Value, show, token, value_of
+lazy from gong.history import Operation, Outcome
 
 State = Any
 """Any hashable value. Equal states must behave identically under all later actions."""

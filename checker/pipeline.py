@@ -3,19 +3,20 @@
 from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.errors import CheckerError
-from gong.checker.explain.optional import optional
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.model import Model
-from gong.checker.stages import doubts
-from gong.checker.stages.case import Case, HasOperations, Options, validate
-from gong.checker.stages.confirmation import confirm
-from gong.checker.stages.decision import decide, decide_guarantee, preload
-from gong.checker.stages.explanation import explain, with_counts
-from gong.checker.support.progress import note_violation
-from gong.checker.verdict import Invalid, NotLinearizable, Verdict
-from gong.history import Operation
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.explain.optional import optional
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.model import Model
+lazy from gong.checker.stages import doubts
+lazy from gong.checker.stages.case import Case, HasOperations, Options, validate
+lazy from gong.checker.stages.confirmation import confirm
+lazy from gong.checker.stages.decision import decide, decide_guarantee
+lazy from gong.checker.stages.explanation import explain, with_counts
+lazy from gong.checker.support.preloading import preload_for
+lazy from gong.checker.support.progress import note_violation
+lazy from gong.checker.verdict import Invalid, NotLinearizable, Verdict
+lazy from gong.history import Operation
 
 
 def _run_stages(case: Case) -> Verdict:
@@ -42,8 +43,7 @@ def begin(
     history: Iterable[Operation] | HasOperations, model: Model, budget: Budget, options: Options
 ) -> Case:
     """Start the clock of a check."""
-    if budget.time_limit_s is not None and not isinstance(model, GuaranteeModel):
-        preload(model, options)  # the limit is for checking, not for imports
+    preload_for(budget.time_limit_s)
     return Case(history, model, Meter(budget), options)
 
 

@@ -19,13 +19,13 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from gong.checker.errors import StepError
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
-from gong.checker.models.built_in import is_built_in
-from gong.checker.values import Wrapped
-from gong.history import Operation
-from gong.history.event import Stamp
+lazy from gong.checker.errors import StepError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.values import Wrapped
+lazy from gong.history import Operation
+lazy from gong.history.event import Stamp
 
 Shard = int | str
 

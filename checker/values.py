@@ -15,11 +15,12 @@ import math
 import reprlib
 from collections.abc import Hashable
 from typing import Any, Final
+lazy import json
 
 from msgspec import Struct
 
 from gong.checker.errors import OperationError
-from gong.history.rich_values import Instance, canonical_text
+lazy from gong.history.rich_values import Instance, canonical_text
 
 Value = Any
 """Any JSON value, as `history` holds it."""
@@ -172,8 +173,6 @@ def whole_text(value: Value) -> str:
         assert isinstance(value.content, frozenset)
         return f"{{{', '.join(sorted(map(whole_text, value.content)))}}}"
     value = value_of(value)
-    import json  # noqa: PLC0415 - only messages need it
-
     try:
         return json.dumps(value, ensure_ascii=False)
     except TypeError, ValueError:  # for example bytes, or a list that contains itself

@@ -20,13 +20,13 @@ from enum import StrEnum
 from typing import Any, ClassVar, Literal, Protocol, Self
 
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
-from gong.checker.errors import ModelError, UndecidedError
-from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
-from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, suspicion_among
-from gong.checker.support.indices import index_of, indices_of
-from gong.checker.support.shrink_steps import Step
 from gong.findings import Finding, Kind
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError, UndecidedError
+lazy from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
+lazy from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, suspicion_among
+lazy from gong.checker.support.indices import index_of, indices_of
+lazy from gong.checker.support.shrink_steps import Step
+lazy from gong.history import Operation, Outcome
 
 
 class VerdictKind(StrEnum):

@@ -7,18 +7,23 @@ Start with `client` and `kv`. `session` retries requests safely, and `routing` p
 
 from typing import TYPE_CHECKING
 
-from gong.clients.client import BlockingClient, Client, open_client
-from gong.clients.errors import ClientError, Indeterminate, NoRoom, NoSpace, Overloaded, Rejected
-from gong.clients.handle import Handle
-from gong.clients.kv import BlockingKvClient, KvClient, KvSession
-from gong.clients.shards import shard_of
-from gong.on_demand import names_of
+from gong.packages import submodules_of
+lazy from gong.clients.client import BlockingClient, Client, open_client
+lazy from gong.clients.errors import (
+    ClientError,
+    Indeterminate,
+    NoRoom,
+    NoSpace,
+    Overloaded,
+    Rejected,
+)
+lazy from gong.clients.handle import Handle
+lazy from gong.clients.kv import BlockingKvClient, KvClient, KvSession
+lazy from gong.clients.recording import RecordingClient, RecordingSession
+lazy from gong.clients.shards import shard_of
 
-if TYPE_CHECKING:
-    from gong.clients.recording import RecordingClient, RecordingSession
-else:
-    # Recording imports the formats of histories, which would slow down the start of `gong kv`.
-    __getattr__, __dir__, _ = names_of(__name__, {"recording": "RecordingClient RecordingSession"})
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)
 
 __all__ = [
     "BlockingClient",

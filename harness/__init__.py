@@ -7,7 +7,7 @@ packages are what every layer may use: errors, exit codes, calls of a user's cod
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

@@ -4,11 +4,14 @@ import os
 import sys
 from collections.abc import Callable
 from typing import Final
+lazy import traceback
 
 from gong.bugs import PLEASE_REPORT
 from gong.command_line import ExitCode as ExitCode
 from gong.harness.errors import InputError, WorkLost
 from gong.harness.formatting.terminal import echo
+lazy from gong.harness.files.full_disk import full_disk_error
+lazy from gong.harness.formatting import secret_values
 
 ERROR_PREFIX: Final = "gong: "
 """It tells gong's errors from the other lines on stderr."""
@@ -43,18 +46,12 @@ def exit_code_of(work: Callable[[], int]) -> int:
 
 
 def _masked(message: str) -> str:
-    from gong.harness.formatting import secret_values  # noqa: PLC0415 - only needed after an error
-
     secrets = secret_values.Secrets(secret_values.secrets_among(os.environ.items()))
     return secrets.masked_text(message)
 
 
 def report_crash(error: BaseException) -> ExitCode:
     """Show an unexpected exception on stderr, and return its exit code."""
-    import traceback  # noqa: PLC0415 - these are only needed after a crash
-
-    from gong.harness.files.full_disk import full_disk_error  # noqa: PLC0415
-
     if full := full_disk_error(error):
         echo(f"{ERROR_PREFIX}{full}", err=True)
         return ExitCode.WRONG_INPUT

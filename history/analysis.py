@@ -14,8 +14,8 @@ from math import inf
 from operator import gt, sub
 from typing import Final, NamedTuple, Self
 
-from gong.history.columns import NO_NUMBER, OUTCOMES, OperationsView
-from gong.history.operation import Operation, Outcome
+lazy from gong.history.columns import NO_NUMBER, OUTCOMES, OperationsView
+lazy from gong.history.operation import Operation, Outcome
 
 NS_PER_S: Final = 1_000_000_000
 NS_PER_MS: Final = 1_000_000

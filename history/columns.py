@@ -23,10 +23,10 @@ from typing import Any, Final, cast, overload
 
 import msgspec
 
-from gong.history.event import Stamp, Value
 from gong.history.operation import Operation, Outcome
-from gong.history.positions import position
 lazy from gong.history import _native
+lazy from gong.history.event import Stamp, Value
+lazy from gong.history.positions import position
 
 NULL: Final = 0
 TRUE: Final = 4

@@ -3,7 +3,7 @@
 import sys
 from typing import ClassVar, Final
 
-from gong.history.positions import NO_LINE, Position
+lazy from gong.history.positions import NO_LINE, Position
 
 _MESSAGE_MAX: Final = 800
 """The longest message, in characters. A message may quote a value of many megabytes."""

@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from msgspec import UNSET, Struct, UnsetType
 
-from gong.history.python_calls import PythonCall
+lazy from gong.history.python_calls import PythonCall
 
 Value = Any
 """What an operation carries or returns: any JSON value. `None` means empty or absent."""

@@ -4,10 +4,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from gong.history.columns import Columns
-from gong.history.errors import ReadingDoubt
-from gong.history.event import Event, Value
 from gong.history.operation import Operation
+lazy from gong.history.columns import Columns
+lazy from gong.history.errors import ReadingDoubt
+lazy from gong.history.event import Event, Value
+lazy from gong.history.pairing import pair
 
 Watch = Callable[[Iterable[Any]], Iterable[Any]]
 """Passes items through, and may raise an exception to end a long read."""
@@ -112,8 +113,6 @@ def history_of(
 
     `ranked_by_time` is as in `pair`. Pass `has_times=False` for a format without times.
     """
-    from gong.history.pairing import pair  # noqa: PLC0415 - native readers pair by themselves
-
     paired = pair(events, source=source, ranked_by_time=ranked_by_time)
     return History(
         operations=paired.operations,

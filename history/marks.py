@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from gong.history.event import Invocation
-from gong.history.history import History
-from gong.history.schema.fields import plain
+lazy from gong.history.history import History
+lazy from gong.history.schema.fields import plain
 
 FLAGS: Final = {"read": "final", "assign": "seek_to_beginning"}
 """The flag that an operation of each name can have."""

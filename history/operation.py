@@ -6,8 +6,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from gong.history.event import Stamp
-from gong.history.python_calls import PythonCall
+lazy from gong.history.event import Stamp
+lazy from gong.history.python_calls import PythonCall
 
 MISMATCH: Final = "mismatch"
 """The `error` of a cas that was executed but found a value other than the expected one."""

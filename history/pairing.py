@@ -26,9 +26,9 @@ from typing import Final, NamedTuple
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError
-from gong.history.event import Event, Fail, Info, Invocation, Ok, Stamp, Value, stamp_of
-from gong.history.operation import (
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event, Fail, Info, Invocation, Ok, Stamp, Value, stamp_of
+lazy from gong.history.operation import (
     MISMATCH,
     TRANSACTION,
     WITH_ARGUMENT,
@@ -39,7 +39,7 @@ from gong.history.operation import (
     is_transaction,
     may_continue_after_info,
 )
-from gong.history.python_calls import PythonCall, joined
+lazy from gong.history.python_calls import PythonCall, joined
 
 NEMESIS: Final = "nemesis"
 """The process that injects faults. It is never a client, whatever its events look like."""

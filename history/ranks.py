@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.history.operation import Operation
+lazy from gong.history.operation import Operation
 
 _RANKS_PER_OPERATION: Final = 8
 _RANKS_EXTRA: Final = 1024

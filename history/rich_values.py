@@ -11,6 +11,7 @@ from datetime import date
 from decimal import Decimal
 from enum import Enum
 from typing import Any, Final
+lazy import json
 
 import msgspec
 
@@ -137,8 +138,6 @@ def canonical_text(value: Any) -> str:  # noqa: ANN401 - any value
     """Format a value identically in every process: as JSON if possible, otherwise as Python does."""
     match value:
         case None | bool() | int() | float() | str():
-            import json  # noqa: PLC0415 - only needed for display
-
             return json.dumps(value, ensure_ascii=False)
         case list() | tuple():
             return f"[{', '.join(map(canonical_text, value))}]"

@@ -20,6 +20,7 @@ from decimal import Decimal
 from enum import Enum
 from typing import Any, Final
 from uuid import UUID
+lazy from fractions import Fraction
 
 from msgspec import Struct, structs
 
@@ -194,8 +195,6 @@ class Decoder:
             if name == "unknown":
                 raise ValueError(f"the file could not keep an argument of the type {content}")
             if name == "Fraction":
-                from fractions import Fraction  # noqa: PLC0415 - see `encoded`
-
                 return Fraction(*map(int, self.decoded(content)))
             if name not in _BY_NAME:
                 fields = {field: self.decoded(item) for field, item in content[1]}

@@ -11,11 +11,11 @@ from heapq import heappop, heappush
 from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict, replace
 
-from gong.history.event import Event, Fail, Info, Invocation, Ok, Value
-from gong.history.marks import MarkedInvocation, Marks
-from gong.history.operation import MISMATCH, READS, TAKES, WRITES, Operation, Outcome
-from gong.history.pairing import NEMESIS
-from gong.history.python_calls import PythonCall, of_invocation, of_response
+lazy from gong.history.event import Event, Fail, Info, Invocation, Ok, Value
+lazy from gong.history.marks import MarkedInvocation, Marks
+lazy from gong.history.operation import MISMATCH, READS, TAKES, WRITES, Operation, Outcome
+lazy from gong.history.pairing import NEMESIS
+lazy from gong.history.python_calls import PythonCall, of_invocation, of_response
 
 
 def events_of(

@@ -8,7 +8,7 @@ back as different types; `gong.history.rich_values` handles those.
 import math
 from typing import Any, Final
 
-from gong.history.nesting import DEPTH_MAX
+lazy from gong.history.nesting import DEPTH_MAX
 
 PLAIN: Final = frozenset({type(None), str, int, bool})
 """Types whose values are always valid."""

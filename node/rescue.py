@@ -34,6 +34,7 @@ from gong.node.state_machine.interface import StateMachine
 from gong.node.state_machine.kv import KeyValueStore
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.types import Address, ReplicaId, ReplicaInfo
+lazy from gong.node.replicated.replay import ReplayFiles
 
 _OF_OBJECT: Final = " (object)"
 """How `ClusterConfig.journal_owner` ends for a replicated object."""
@@ -71,9 +72,6 @@ def object_on_disk(
 
     Raises StorageError, Diverged, or InputError if the data directory cannot be read.
     """
-    # The commands of the store do not need the object's code.
-    from gong.node.replicated.replay import ReplayFiles  # noqa: PLC0415
-
     nowhere = Address("", 0)  # the journal has the addresses
     own = ReplicaConfig(id=member, peer_address=nowhere, client_address=nowhere)
     config = ClusterConfig(

@@ -15,6 +15,7 @@ from hypothesis.internal.conjecture import providers
 
 import gong
 from gong.checker.errors import UnsupportedError
+from tests.support.lazy_imports import resolve_lazy_imports
 from tests.support.needed import is_missing
 
 pytest_plugins = [
@@ -68,7 +69,9 @@ def pytest_collection():
     """Keep the garbage collector away from the collected tests, which live until the end."""
     gc.disable()
     try:
-        return (yield)
+        collected = yield
+        resolve_lazy_imports()
+        return collected
     finally:
         gc.freeze()
         gc.enable()
@@ -83,6 +86,7 @@ def pytest_runtest_setup(item):
             import_module(module.name)
     for name in gong.__all__:
         getattr(gong, name)
+    resolve_lazy_imports()
 
 
 @pytest.hookimpl(wrapper=True)

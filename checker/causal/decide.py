@@ -3,22 +3,22 @@
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
-from gong.checker.causal.explain import Explainer
-from gong.checker.causal.sessions import INITIAL, Sessions
-from gong.checker.errors import UnsupportedError
-from gong.checker.explain.wording.timeline import place
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.prepare import validate_against_model
-from gong.checker.model import CAUSAL, Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.transactions.found import Proof
-from gong.checker.transactions.graph import RW
-from gong.checker.transactions.rw_register import causal_violation
-from gong.checker.verdict import Counterexample, Linearizable, Verdict
-from gong.history import History, Operation
-from gong.history.operation import TRANSACTION
-from gong.plurals import count_of
+lazy from gong.checker.causal.explain import Explainer
+lazy from gong.checker.causal.sessions import INITIAL, Sessions
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.prepare import validate_against_model
+lazy from gong.checker.model import CAUSAL, Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.transactions.found import Proof
+lazy from gong.checker.transactions.graph import RW
+lazy from gong.checker.transactions.rw_register import causal_violation
+lazy from gong.checker.verdict import Counterexample, Linearizable, Verdict
+lazy from gong.history import History, Operation
+lazy from gong.history.operation import TRANSACTION
+lazy from gong.plurals import count_of
 
 _SCOPE: Final = (
     "Causal consistency allows stale reads, so this does not show that writes reach other sessions."

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from gong.checker.causal.sessions import INITIAL, Paths, Sessions
-from gong.checker.counterexamples import counterexample_of
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.timeline import place
-from gong.checker.model import Model
-from gong.checker.values import show
-from gong.checker.verdict import Counterexample
+lazy from gong.checker.causal.sessions import INITIAL, Paths, Sessions
+lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import show
+lazy from gong.checker.verdict import Counterexample
 
 _FOLLOWS_READ: Final = (
     "writes-follow-reads violation",

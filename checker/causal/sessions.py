@@ -9,12 +9,12 @@ from collections.abc import Container, Hashable, Iterable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.sequential.chains import chains
-from gong.checker.values import token
-from gong.history import Operation, Outcome
-from gong.history.operation import READS
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.sequential.chains import chains
+lazy from gong.checker.values import token
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.operation import READS
 
 INITIAL: Final = -1
 """The source of a read that returned the initial value."""

@@ -3,22 +3,23 @@
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Final
 
-from gong.checker.answers import Answer, is_number
-from gong.checker.budget import Meter
-from gong.checker.doubting.dependence import OPERATIONS_MIN, has_evidence
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.beginning import InputRow, first_rows
-from gong.checker.input.coverage import describe_failures, unsuccessful_kinds
-from gong.checker.limits import LimitReached, limited
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.stages.case import Case
-from gong.checker.stages.doubts import guarding
-from gong.checker.values import Value, token
-from gong.checker.verdict import Linearizable, Valid
-from gong.findings import Finding, Kind
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.answers import Answer, is_number
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.doubting.dependence import OPERATIONS_MIN, has_evidence
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.beginning import InputRow, first_rows
+lazy from gong.checker.input.coverage import describe_failures, unsuccessful_kinds
+lazy from gong.checker.input.value_flow import flow_of
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.stages.case import Case
+lazy from gong.checker.stages.doubts import guarding
+lazy from gong.checker.values import Value, token
+lazy from gong.checker.verdict import Linearizable, Valid
+lazy from gong.findings import Finding, Kind
+lazy from gong.history import History, Operation, Outcome
 
 ATTEMPTS_MIN: Final = 10
 """If half of all requests fail, so many fail in a row once in a thousand histories."""
@@ -163,8 +164,6 @@ def _has_seen_rows(history: History, verdict: Valid) -> bool:
 
 def _without_flow(history: History, model: Model) -> Finding | None:
     """Weak isolation levels allow every read to be empty."""
-    from gong.checker.input.value_flow import flow_of  # noqa: PLC0415 - only for transactions
-
     flow = flow_of(model)
     if flow is None or any(
         token(value) not in (None, model.initial) and (key, value) not in flow.written(row)

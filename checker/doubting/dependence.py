@@ -12,19 +12,19 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.answers import Answer
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.values import Value
-from gong.checker.verdict import Linearizable, Valid
-from gong.history import History, Operation, Outcome
-from gong.history.columns import NULL, OUTCOMES, Columns
+lazy from gong.checker.answers import Answer
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
 lazy from gong.checker.linearizability.variants.counter_sums import has_returned_sums
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.counter import SumAfter, SumBefore
 lazy from gong.checker.models.set import SilentSet
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import Linearizable, Valid
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import NULL, OUTCOMES, Columns
 
 OPERATIONS_MIN: Final = 40
 """A shorter history need not have evidence. Hypothesis generates many such, and judges each by itself."""

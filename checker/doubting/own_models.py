@@ -7,20 +7,20 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.doubting.coverage import no_result
-from gong.checker.doubting.dependence import other_results
-from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
-from gong.checker.models.classes.model import class_model
-from gong.checker.stages.case import Case
-from gong.checker.stages.doubts import guarding
-from gong.checker.support.user_code import place_of_definition
-from gong.checker.values import token
-from gong.checker.verdict import Linearizable
-from gong.findings import Finding, Kind
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.doubting.coverage import no_result
+lazy from gong.checker.doubting.dependence import other_results
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.stages.case import Case
+lazy from gong.checker.stages.doubts import guarding
+lazy from gong.checker.support.user_code import place_of_definition
+lazy from gong.checker.values import token
+lazy from gong.checker.verdict import Linearizable
+lazy from gong.findings import Finding, Kind
+lazy from gong.history import History, Operation, Outcome
 
 _TRIED_MAX: Final = 50
 """The number of operations of each kind that are tried with other results and in other states."""

@@ -7,24 +7,25 @@ from operator import lt
 
 from msgspec import structs
 
-from gong.checker.doubting.absences import as_observations, describe, late_absences
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.beginning import LOOKED_AT, first_rows, place_of
-from gong.checker.input.prefix import as_of
-from gong.checker.input.reading import Reading
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.stages.case import Case, listed
-from gong.checker.stages.readings import doubt_from
-from gong.checker.values import Value, show, token
-from gong.checker.verdict import NotLinearizable, Undecided, Verdict
-from gong.findings import Finding, Kind
-from gong.history import History, Operation, Outcome
-from gong.history.columns import ABSENT, FALSE, NULL, NUMBER, OUTCOMES, TEXT
-from gong.history.operation import is_transaction
+lazy from gong.checker.doubting.absences import as_observations, describe, late_absences
+lazy from gong.checker.follow_up import final_state
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.beginning import LOOKED_AT, first_rows, place_of
+lazy from gong.checker.input.prefix import as_of
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.stages.case import Case, listed
+lazy from gong.checker.stages.readings import doubt_from
+lazy from gong.checker.values import Value, show, token
+lazy from gong.checker.verdict import NotLinearizable, Undecided, Verdict
+lazy from gong.findings import Finding, Kind
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import ABSENT, FALSE, NULL, NUMBER, OUTCOMES, TEXT
+lazy from gong.history.operation import is_transaction
 
-_LockRow = tuple[int, bool, Hashable, Hashable, Outcome]
+type _LockRow = tuple[int, bool, Hashable, Hashable, Outcome]
 """The position of an operation, whether it is an acquire, its key, its process and its outcome."""
 
 
@@ -55,8 +56,6 @@ def _consequence(verdict: Verdict, case: Case) -> str:
 def _lost_data(case: Case, history: History) -> Finding | None:
     if case.options.consistency == "linearizable":
         return None
-    from gong.checker.follow_up import final_state  # noqa: PLC0415 - only for other guarantees
-
     if not (missing := final_state.missing_at_end(history, case.model, case.options.consistency)):
         return None
     return Finding.doubt(

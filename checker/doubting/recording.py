@@ -4,15 +4,15 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final
 
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.beginning import place_of
-from gong.checker.model import Model, defines
-from gong.checker.stages.case import Case
-from gong.checker.values import show, token
-from gong.findings import Finding, Kind
-from gong.history import History, Operation, Outcome
-from gong.history.columns import ABSENT, NULL
-from gong.history.python_calls import LACKS_WORKER, UNCHECKED
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.model import Model, defines
+lazy from gong.checker.stages.case import Case
+lazy from gong.checker.values import show, token
+lazy from gong.findings import Finding, Kind
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import ABSENT, NULL
+lazy from gong.history.python_calls import LACKS_WORKER, UNCHECKED
 
 _SAMPLE: Final = 1000
 """A recorder's conventions and its clock show in so many operations."""

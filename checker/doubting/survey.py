@@ -1,25 +1,31 @@
 """Collect all doubts about the formal verdict of a case."""
 
-# ruff: noqa: PLC0415 - a check imports only what its history needs
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
-from gong.checker.doubting import coverage, readings, recording
-from gong.checker.formal import case_of
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.faithful import trusting_recorder_of
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import client_history
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.stages.case import Case, HasOperations, well_formed
-from gong.checker.stages.doubts import of_identities, of_unrecorded_calls
-from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Undecided, Valid, Verdict
-from gong.findings import Finding, Level
-from gong.history import History, Operation
-from gong.history.errors import OF_TORN_END
+lazy from gong.checker.doubting import coverage, own_models, readings, recording
+lazy from gong.checker.doubting.torn_end import of_torn_end
+lazy from gong.checker.formal import case_of
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.faithful import trusting_recorder_of
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.scope import client_history
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.stages.case import Case, HasOperations, well_formed
+lazy from gong.checker.stages.doubts import of_identities, of_unrecorded_calls
+lazy from gong.checker.verdict import (
+    Invalid,
+    Linearizable,
+    NotLinearizable,
+    Undecided,
+    Valid,
+    Verdict,
+)
+lazy from gong.findings import Finding, Level
+lazy from gong.history import History, Operation
+lazy from gong.history.errors import OF_TORN_END
 
 
 def doubts_about(
@@ -62,8 +68,6 @@ def _invalidating(case: Case, verdict: Verdict) -> Iterator[Finding]:
     if not isinstance(given, History) or not isinstance(verdict, NotLinearizable | Invalid):
         return
     if any(isinstance(each, OF_TORN_END) for each in given.warnings):
-        from gong.checker.doubting.torn_end import of_torn_end
-
         yield from of_torn_end(case, given, verdict)
 
 
@@ -95,8 +99,6 @@ def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]
     yield from recording.of_times(history)
     empty = None
     if not is_built_in(model) and isinstance(verdict, Linearizable):
-        from gong.checker.doubting import own_models
-
         yield from own_models.unchecked_results(history, model)
         yield from of_identities(case, verdict)
         empty = own_models.rejects_nothing(verdict, history, case)

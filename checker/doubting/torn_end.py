@@ -9,15 +9,15 @@ from math import inf
 
 from msgspec import structs
 
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.reading import Reading
-from gong.checker.stages.case import Case, listed
-from gong.checker.stages.readings import doubt_from
-from gong.checker.verdict import Invalid, NotLinearizable
-from gong.findings import Finding, Kind
-from gong.history import History, Operation, Outcome
-from gong.history.errors import Torn, TruncatedFile, Unterminated
-from gong.history.formats.merge import FILES
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.stages.case import Case, listed
+lazy from gong.checker.stages.readings import doubt_from
+lazy from gong.checker.verdict import Invalid, NotLinearizable
+lazy from gong.findings import Finding, Kind
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.errors import Torn, TruncatedFile, Unterminated
+lazy from gong.history.formats.merge import FILES
 
 
 def of_torn_end(

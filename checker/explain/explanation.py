@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import StrEnum
 
-from gong.checker.support.indices import index_of
+lazy from gong.checker.support.indices import index_of
 
 
 class Anomaly(StrEnum):

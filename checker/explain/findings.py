@@ -12,9 +12,9 @@ from typing import Final, cast
 
 from msgspec import Struct, structs
 
-from gong.checker.model import Action, Model, State
-from gong.checker.values import Value
-from gong.history import Operation
+lazy from gong.checker.model import Action, Model, State
+lazy from gong.checker.values import Value
+lazy from gong.history import Operation
 
 LISTED_MAX: Final = 10
 """An explanation lists at most this many operations that its reason does not refer to."""

@@ -5,10 +5,10 @@ from dataclasses import dataclass, field
 from textwrap import dedent, indent
 from typing import Any, Final
 
-from gong.checker.explain.explanation import Explanation
-from gong.checker.values import show
-from gong.history import Operation
-from gong.history.positions import line_in_file
+lazy from gong.checker.explain.explanation import Explanation
+lazy from gong.checker.values import show
+lazy from gong.history import Operation
+lazy from gong.history.positions import line_in_file
 
 _SHOWN_MAX: Final = 3
 """The number of hard keys that the text describes. `--json` lists all of them."""

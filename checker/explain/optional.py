@@ -2,9 +2,9 @@
 
 from contextlib import AbstractContextManager
 
-from gong.bugs import surviving
 from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached
+lazy from gong.bugs import surviving
+lazy from gong.checker.limits import LimitReached
 lazy from gong.checker.support.user_code import place_in_user_code
 
 

@@ -8,20 +8,20 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker import pipeline
-from gong.checker.budget import Meter
-from gong.checker.errors import OperationError
-from gong.checker.explain.wording.timeline import where
-from gong.checker.follow_up.lost_writes import OPERATIONS_MAX
-from gong.checker.follow_up.time_allowance import allowed_work, own_allowance
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.stages.case import Options
-from gong.checker.verdict import Counterexample, Invalid, NotLinearizable, Undecided
-from gong.history import History, Operation, Outcome
-from gong.history.analysis import Timings
+lazy from gong.checker import pipeline
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.explain.wording.timeline import where
+lazy from gong.checker.follow_up.lost_writes import OPERATIONS_MAX
+lazy from gong.checker.follow_up.time_allowance import allowed_work, own_allowance
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.stages.case import Options
+lazy from gong.checker.verdict import Counterexample, Invalid, NotLinearizable, Undecided
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.analysis import Timings
 
 _WORK_MAX: Final = 2_000_000
 _SENTENCE: Final = "The history was already invalid before the first fault"

@@ -16,12 +16,12 @@ from math import inf
 from operator import length_hint
 from typing import Any, Final, NamedTuple
 
-from gong.checker.budget import Meter
-from gong.checker.explain.diagnosis.case import end, start
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.timeline import place, where
-from gong.checker.follow_up.key_orders.prefixes import last_valid
-from gong.checker.follow_up.lost_writes import (
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.explain.diagnosis.case import end, start
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.timeline import place, where
+lazy from gong.checker.follow_up.key_orders.prefixes import last_valid
+lazy from gong.checker.follow_up.lost_writes import (
     OPERATIONS_MAX,
     Recovery,
     RegisterHistory,
@@ -29,23 +29,23 @@ from gong.checker.follow_up.lost_writes import (
     on_key_of,
     with_lost_write,
 )
-from gong.checker.follow_up.time_allowance import own_allowance
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import without_annotations
-from gong.checker.limits import LimitReached, limited, spend
-from gong.checker.linearizability.shrink.cut_down import cut_down_within
-from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.work import Facts, Work
-from gong.checker.model import Model, defines
-from gong.checker.models.append_list import tokens_of
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.models.names import GETS
-from gong.checker.models.predicates import Deleted
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.transactions.parsing import LIST_APPEND, RW_REGISTER, parse
-from gong.checker.values import show, token, value_of
-from gong.checker.verdict import Counterexample, NotLinearizable
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.follow_up.time_allowance import own_allowance
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.scope import without_annotations
+lazy from gong.checker.limits import LimitReached, limited, spend
+lazy from gong.checker.linearizability.shrink.cut_down import cut_down_within
+lazy from gong.checker.linearizability.shrink.deletions import apply
+lazy from gong.checker.linearizability.shrink.work import Facts, Work
+lazy from gong.checker.model import Model, defines
+lazy from gong.checker.models.append_list import tokens_of
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.names import GETS
+lazy from gong.checker.models.predicates import Deleted
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.transactions.parsing import LIST_APPEND, RW_REGISTER, parse
+lazy from gong.checker.values import show, token, value_of
+lazy from gong.checker.verdict import Counterexample, NotLinearizable
+lazy from gong.history import History, Operation, Outcome
 
 _SEARCHED_MAX: Final = 500
 """Searching a string for this many pieces takes about as long as cutting out every piece of one length."""
@@ -201,7 +201,7 @@ def _losses(
             yield _Loss(key, lost, read, register.last_read)
 
 
-_Use = tuple[Operation, Any]
+type _Use = tuple[Operation, Any]
 """An operation, with the element that it added to a key or with what it read from the key."""
 
 

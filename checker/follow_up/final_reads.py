@@ -10,18 +10,18 @@ from math import inf
 
 from msgspec.structs import replace
 
-from gong.checker import pipeline
-from gong.checker.errors import OperationError
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.follow_up.time_allowance import own_allowance
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import without_annotations
-from gong.checker.model import Model
-from gong.checker.stages.case import Options
-from gong.checker.values import token
-from gong.checker.verdict import NotLinearizable
-from gong.history import History, Operation, Outcome
+lazy from gong.checker import pipeline
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.follow_up.time_allowance import own_allowance
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.scope import without_annotations
+lazy from gong.checker.model import Model
+lazy from gong.checker.stages.case import Options
+lazy from gong.checker.values import token
+lazy from gong.checker.verdict import NotLinearizable
+lazy from gong.history import History, Operation, Outcome
 
 
 def final_reads_of(history: History) -> float:

@@ -13,12 +13,12 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal, NamedTuple
 
-from gong.checker.explain.wording.timeline import where
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.values import show, token
-from gong.history import History, Operation, Outcome
-from gong.history.operation import is_transaction
+lazy from gong.checker.explain.wording.timeline import where
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.values import show, token
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.operation import is_transaction
 
 _MODELS: Final = frozenset(
     {"txn-list-append", "txn-rw-register", "register", "cas-register", "kv", "append-list"}

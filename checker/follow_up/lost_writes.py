@@ -14,18 +14,18 @@ from itertools import islice
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.checker.explain.diagnosis.case import end, start
-from gong.checker.explain.explanation import Anomaly, Explanation
-from gong.checker.explain.wording.timeline import where
-from gong.checker.input.interpretation import interpreted
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.model import ANYWHERE, Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import an_operation
-from gong.checker.values import show, token
-from gong.checker.verdict import Counterexample
-from gong.history import History, Operation, Outcome
-from gong.history.analysis import NS_PER_S
+lazy from gong.checker.explain.diagnosis.case import end, start
+lazy from gong.checker.explain.explanation import Anomaly, Explanation
+lazy from gong.checker.explain.wording.timeline import where
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.model import ANYWHERE, Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import an_operation
+lazy from gong.checker.values import show, token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.analysis import NS_PER_S
 
 OPERATIONS_MAX: Final = 100_000
 """A key with more operations is not examined, because that would take longer than the check."""

@@ -12,13 +12,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
 
-from gong.checker import pipeline
-from gong.checker.budget import WORK_PER_S, Budget, Meter, meter_since
-from gong.checker.errors import OperationError
-from gong.checker.follow_up.time_allowance import allowed_work
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import without_annotations
-from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.linearizability.columnar.operations import (
     IS_NATIVE,
     NativeHistory,
@@ -26,14 +19,21 @@ from gong.checker.linearizability.columnar.operations import (
     initial_word,
     is_known,
 )
-from gong.checker.linearizability.versioned.native import order_natively
-from gong.checker.model import Model, defines
-from gong.checker.models.built_in import is_built_in
-from gong.checker.stages.case import Options
-from gong.checker.values import token, value_of
-from gong.checker.verdict import NotLinearizable, Undecided, ViolatedKeys
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, OUTCOMES, Columns
+lazy from gong.checker import pipeline
+lazy from gong.checker.budget import WORK_PER_S, Budget, Meter, meter_since
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.follow_up.time_allowance import allowed_work
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.scope import without_annotations
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.linearizability.versioned.native import order_natively
+lazy from gong.checker.model import Model, defines
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.stages.case import Options
+lazy from gong.checker.values import token, value_of
+lazy from gong.checker.verdict import NotLinearizable, Undecided, ViolatedKeys
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import judge_registers

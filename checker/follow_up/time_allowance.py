@@ -2,9 +2,9 @@
 
 from typing import Final
 
-from gong.checker.budget import Meter, with_memory_limit
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.budget import Meter, with_memory_limit
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
 
 _LEAST: Final = 200_000
 _PER_OPERATION: Final = 25

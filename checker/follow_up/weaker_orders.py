@@ -10,20 +10,20 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from gong.checker.budget import Budget, Meter, meter_since
-from gong.checker.errors import StepError, VariantError
-from gong.checker.follow_up.time_allowance import allowed_work
-from gong.checker.input.scope import without_annotations
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.sequential.decide import search_history
-from gong.checker.sequential.problem import Consistency
-from gong.checker.sequential.witness import validate_order
-from gong.checker.verdict import NotLinearizable
-from gong.history import Operation
-from gong.history.ranks import with_distinct_ranks
+lazy from gong.checker.budget import Budget, Meter, meter_since
+lazy from gong.checker.errors import StepError, VariantError
+lazy from gong.checker.follow_up.time_allowance import allowed_work
+lazy from gong.checker.input.scope import without_annotations
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.sequential.decide import search_history
+lazy from gong.checker.sequential.problem import Consistency
+lazy from gong.checker.sequential.witness import validate_order
+lazy from gong.checker.verdict import NotLinearizable
+lazy from gong.history import Operation
+lazy from gong.history.ranks import with_distinct_ranks
 
 _WORK_MAX: Final = 1_000_000
 """The limit on the work of this supplementary check, even if the main check has a larger budget."""

@@ -17,20 +17,20 @@ from collections import Counter
 from collections.abc import Container, Hashable, Sequence
 from typing import ClassVar, Final
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import times
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.final_reads import last_update
-from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
-from gong.checker.guarantees.tally import Tally, tokens_in
-from gong.checker.limits import watched
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.models.names import an_operation
-from gong.checker.values import Value, show, token
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Outcome
-from gong.history.operation import reports_empty
-from gong.plurals import count_of
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.phrases import times
+lazy from gong.checker.guarantees.final_reads import last_update
+lazy from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
+lazy from gong.checker.guarantees.tally import Tally, tokens_in
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.names import an_operation
+lazy from gong.checker.values import Value, show, token
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History, Outcome
+lazy from gong.history.operation import reports_empty
+lazy from gong.plurals import count_of
 
 _FINAL_DEQUEUE: Final = "final-dequeue"
 """A dequeue of a drain that takes several requests. The drain ends when one returns no message."""

@@ -9,17 +9,17 @@ from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
 from typing import ClassVar, Final, NamedTuple
 
-from gong.checker.errors import ModelError
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.eventual_counter import WRONG_TOTAL
 from gong.checker.guarantees.final_reads import READS
-from gong.checker.guarantees.rows import Row, by_key, rows_of
-from gong.checker.guarantees.tally import Tally, integer, member_name, refusal
-from gong.checker.limits import watched
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.values import Value, show
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.guarantees.eventual_counter import WRONG_TOTAL
+lazy from gong.checker.guarantees.rows import Row, by_key, rows_of
+lazy from gong.checker.guarantees.tally import Tally, integer, member_name, refusal
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import Value, show
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History
 
 NO_OVERDRAFT: Final = "no-overdraft"
 NEGATIVE_BALANCE: Final = "negative balance"

@@ -16,13 +16,13 @@ from gong.checker.guarantees.eventual_counter import (
     running_sums,
     total_of,
 )
-from gong.checker.guarantees.final_reads import READS
-from gong.checker.guarantees.rows import Row, by_key, rows_of
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Outcome
+lazy from gong.checker.guarantees.final_reads import READS
+lazy from gong.checker.guarantees.rows import Row, by_key, rows_of
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History, Outcome
 
 OUT_OF_BOUNDS: Final = "read out of bounds"
 

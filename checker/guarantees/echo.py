@@ -3,13 +3,13 @@
 from typing import ClassVar, Final
 
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.rows import Row, rows_of
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.values import show, token
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History
+lazy from gong.checker.guarantees.rows import Row, rows_of
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import show, token
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History
 
 WRONG_ECHO: Final = "wrong echo"
 

@@ -14,8 +14,6 @@ from math import gcd
 from operator import attrgetter
 from typing import ClassVar, Final
 
-from gong.checker.errors import ModelError
-from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import (
     READS,
@@ -23,14 +21,16 @@ from gong.checker.guarantees.final_reads import (
     final_reads,
     why_no_final_read,
 )
-from gong.checker.guarantees.rows import Row, by_key, rows_of
-from gong.checker.guarantees.tally import Tally, integer
-from gong.checker.limits import check_limits, watched
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.values import Value, show
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Outcome
-from gong.plurals import count_of
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.rows import Row, by_key, rows_of
+lazy from gong.checker.guarantees.tally import Tally, integer
+lazy from gong.checker.limits import check_limits, watched
+lazy from gong.checker.values import Value, show
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History, Outcome
+lazy from gong.plurals import count_of
 
 WRONG_TOTAL: Final = "wrong total"
 

@@ -17,7 +17,6 @@ from collections.abc import Hashable, Sequence
 from operator import attrgetter
 from typing import ClassVar, Final
 
-from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import (
     READS,
@@ -25,13 +24,14 @@ from gong.checker.guarantees.final_reads import (
     final_reads,
     why_no_final_read,
 )
-from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
-from gong.checker.guarantees.tally import Line, Tally, tokens_in
-from gong.checker.limits import watched
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.values import show, token
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
+lazy from gong.checker.guarantees.tally import Line, Tally, tokens_in
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import show, token
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History
 
 _QUANTILES: Final = (0, 0.5, 0.95, 0.99, 1)
 _NS_PER_MS: Final = 1e6

@@ -9,12 +9,12 @@ the read must have started after the last update.
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from gong.checker.errors import OperationError
-from gong.checker.guarantees.rows import Row
-from gong.checker.input.coverage import describe_failures
-from gong.checker.limits import watched
-from gong.history import History, HistoryError, Outcome
-from gong.history.schema.fields import plain
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.guarantees.rows import Row
+lazy from gong.checker.input.coverage import describe_failures
+lazy from gong.checker.limits import watched
+lazy from gong.history import History, HistoryError, Outcome
+lazy from gong.history.schema.fields import plain
 
 FINAL_READ: Final = "final-read"
 READS: Final = ("read", FINAL_READ)

@@ -8,23 +8,27 @@ of a transaction become visible when it commits, all of them or none.
 
 from typing import ClassVar, Final
 
-from gong.checker.errors import OperationError
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.kafka.contents import find_duplicates, find_uncommitted, place_messages
-from gong.checker.guarantees.kafka.cycles import Dependencies
-from gong.checker.guarantees.kafka.delivery import find_lost
-from gong.checker.guarantees.kafka.order import (
+from gong.checker.guarantees.kafka.reading import OPERATIONS, logs_of
+from gong.checker.models.built_in import BUILT_IN, has_record
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.guarantees.kafka.contents import (
+    find_duplicates,
+    find_uncommitted,
+    place_messages,
+)
+lazy from gong.checker.guarantees.kafka.cycles import Dependencies
+lazy from gong.checker.guarantees.kafka.delivery import find_lost
+lazy from gong.checker.guarantees.kafka.order import (
     NONMONOTONIC_POLL,
     NONMONOTONIC_SEND,
     check_commits,
     check_polls,
     check_sends,
 )
-from gong.checker.guarantees.kafka.reading import OPERATIONS, logs_of
-from gong.checker.guarantees.tally import Tally
-from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.history import History
 
 _WRITE_ISOLATED: Final = "write-isolated"
 """Also forbids transactions to interleave their writes, which Kafka itself allows."""

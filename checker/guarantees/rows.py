@@ -13,13 +13,13 @@ from typing import Final
 
 import msgspec
 
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import client_operations
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.values import Value, token
-from gong.history import History, Operation, Outcome
-from gong.history.columns import ABSENT, NULL, NUMBER, OUTCOMES, TEXT, Columns, OperationsView
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.scope import client_operations
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import Value, token
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import ABSENT, NULL, NUMBER, OUTCOMES, TEXT, Columns, OperationsView
 
 _decode: Final = msgspec.json.Decoder().decode
 

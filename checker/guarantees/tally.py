@@ -4,17 +4,17 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from gong.checker.counterexamples import counterexample_of
-from gong.checker.errors import OperationError
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.timeline import place
-from gong.checker.guarantees.rows import Row, tokens
-from gong.checker.input.scope import why_untested
-from gong.checker.values import Value, show, token, value_of
-from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
 from gong.findings import Kind
+lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.guarantees.rows import Row, tokens
+lazy from gong.checker.input.scope import why_untested
+lazy from gong.checker.values import Value, show, token, value_of
+lazy from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
 
-Line = tuple[Row, str]
+type Line = tuple[Row, str]
 """An operation of an explanation, and what to say about it."""
 
 LISTED_MAX: Final = 10_000

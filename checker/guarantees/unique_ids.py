@@ -3,16 +3,16 @@
 from collections.abc import Hashable
 from typing import ClassVar, Final
 
-from gong.checker.explain.wording.timeline import place
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.values import show
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.findings import Kind
-from gong.history import History
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import show
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.findings import Kind
+lazy from gong.history import History
 
 DUPLICATE_ID: Final = "duplicate id"
 

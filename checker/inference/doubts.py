@@ -7,17 +7,17 @@ is a pass of a run that another checker has failed.
 from collections.abc import Hashable
 from typing import Final
 
-from gong.checker.inference.preloaded import is_preloaded
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
 from gong.checker.models.isolation import BaseLevel, Level
-from gong.checker.models.similar import Preloaded
-from gong.checker.transactions.results import Isolation
-from gong.checker.values import token
-from gong.checker.verdict import Invalid, NotLinearizable
-from gong.history import History, Outcome
-from gong.history.formats.jepsen_store import RecordedTest
-from gong.history.operation import READS
+lazy from gong.checker.inference.preloaded import is_preloaded
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.similar import Preloaded
+lazy from gong.checker.transactions.results import Isolation
+lazy from gong.checker.values import token
+lazy from gong.checker.verdict import Invalid, NotLinearizable
+lazy from gong.history import History, Outcome
+lazy from gong.history.formats.jepsen_store import RecordedTest
+lazy from gong.history.operation import READS
 
 _WEAKEST: Final = Level(BaseLevel.READ_UNCOMMITTED)
 

@@ -5,14 +5,15 @@ from itertools import chain, islice
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.checker.input.interpretation import interpreted
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import OVERWRITES
-from gong.checker.values import Value, token
-from gong.history import History, Operation, Outcome
-from gong.history.operation import READS
+lazy from gong.checker.inference.preloaded import common_beginning
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.values import Value, token
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.operation import READS
 
 _BEGINNING: Final = 10_000
 """The initial value shows among the first operations, so the rest of a long history is not read."""
@@ -29,8 +30,6 @@ def early_value(history: History, model: Model, culprit: int) -> EarlyValue | No
     """Return the first such value on the key of an operation. Only a check shows whether it fits."""
     traits = traits_of(model)
     if traits.is_transactional:
-        from gong.checker.inference.preloaded import common_beginning  # noqa: PLC0415 - slow to import
-
         common = common_beginning(history, model)
         return None if common is None or token(common[0]) == model.initial else EarlyValue(*common)
     if traits.is_register:

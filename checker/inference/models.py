@@ -7,12 +7,12 @@ from functools import cache, cached_property
 from itertools import islice
 from typing import Final, NamedTuple
 
-from gong.checker.models.by_name import BUILT_IN_NAMES, find_model
-from gong.checker.models.maelstrom import PROMISES
-from gong.checker.values import Value
-from gong.history import History, Outcome
-from gong.history.formats.jepsen_store import RecordedTest
 from gong.history.operation import READS, WRITES, is_log_transaction, is_transaction
+lazy from gong.checker.models.by_name import BUILT_IN_NAMES, find_model
+lazy from gong.checker.models.maelstrom import PROMISES
+lazy from gong.checker.values import Value
+lazy from gong.history import History, Outcome
+lazy from gong.history.formats.jepsen_store import RecordedTest
 
 _SAMPLES_MAX: Final = 200
 """The number of arguments and of results that are examined for each name of an operation."""

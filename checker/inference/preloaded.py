@@ -5,14 +5,14 @@ from collections.abc import Hashable, Iterator
 from itertools import takewhile
 from math import inf
 
-from gong.checker.errors import CheckerError
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.transactions.initial import reject_unclear
-from gong.checker.transactions.parsing import RW_REGISTER
-from gong.checker.values import Value, token, value_of
-from gong.history import History, Operation, Outcome
-from gong.history.operation import READS, is_transaction
+lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.transactions.initial import reject_unclear
+lazy from gong.checker.transactions.parsing import RW_REGISTER
+lazy from gong.checker.values import Value, token, value_of
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.operation import READS, is_transaction
 
 _Beginning = tuple[Hashable, ...]
 """What a key held at first: nothing, the value of a register, or the elements of a list."""

@@ -12,19 +12,19 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.answers import is_number
-from gong.checker.input.reading import Reading
-from gong.checker.model import Model
-from gong.checker.models.collection import Collection
-from gong.checker.models.fifo_queue import FifoQueue
-from gong.checker.models.names import INSERTS, REMOVALS
-from gong.checker.models.priority_queue import PriorityQueue
 from gong.checker.models.similar import MaxHeap, MinHeap, Queue, Semaphore
-from gong.checker.values import Value, token
-from gong.checker.verdict import Linearizable, Verdict
-from gong.findings import Kind
-from gong.history import History, Outcome
-from gong.history.formats.jepsen_store import RecordedTest
+lazy from gong.checker.answers import is_number
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.collection import Collection
+lazy from gong.checker.models.fifo_queue import FifoQueue
+lazy from gong.checker.models.names import INSERTS, REMOVALS
+lazy from gong.checker.models.priority_queue import PriorityQueue
+lazy from gong.checker.values import Value, token
+lazy from gong.checker.verdict import Linearizable, Verdict
+lazy from gong.findings import Kind
+lazy from gong.history import History, Outcome
+lazy from gong.history.formats.jepsen_store import RecordedTest
 
 _COLLECTIONS: Final[dict[str, tuple[type[Collection], ...]]] = {
     "stack": (Queue, MinHeap, MaxHeap),

@@ -4,11 +4,11 @@ from collections.abc import Iterable
 from os import PathLike
 from typing import Final
 
-from gong.checker.budget import Budget
-from gong.checker.errors import ModelError, OperationError, UnsupportedError
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.history import Event, Operation, Outcome
+lazy from gong.checker.budget import Budget
+lazy from gong.checker.errors import ModelError, OperationError, UnsupportedError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.history import Event, Operation, Outcome
 
 _SHOWN_MAX: Final = 80
 

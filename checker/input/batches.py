@@ -3,15 +3,15 @@
 from collections.abc import Collection, Container, Hashable
 from typing import Final
 
-from gong.checker.errors import OperationError
-from gong.checker.input.beginning import InputRow, first_rows
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import INSERTS
-from gong.checker.values import Value, show, token
-from gong.history import History, Operation, Outcome
 from gong.history.operation import TAKES
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.beginning import InputRow, first_rows
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import INSERTS
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import History, Operation, Outcome
 
 _Name = tuple[Hashable, Hashable]
 """A key and an item."""

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from itertools import islice, repeat
 from typing import Final, NamedTuple
 
-from gong.checker.values import Value
-from gong.history import History, Operation, Outcome, positions
-from gong.history.columns import NULL, OUTCOMES
+lazy from gong.checker.values import Value
+lazy from gong.history import History, Operation, Outcome, positions
+lazy from gong.history.columns import NULL, OUTCOMES
 
 LOOKED_AT: Final = 100
 """A recorder that writes transactions, or omits the key, does so from the first operations on."""

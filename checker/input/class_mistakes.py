@@ -11,20 +11,20 @@ from typing import Final, NoReturn
 
 from msgspec.structs import replace
 
-from gong.checker.errors import ModelError, StepError
-from gong.checker.input.outside import guarding
-from gong.checker.input.representations import differs_only_in_order, is_sorted
-from gong.checker.input.trials import attempt, in_likely_order, sample
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
-from gong.checker.models.classes.model import ClassModel, class_model, is_match
-from gong.checker.models.classes.orders import Ascending, Descending
-from gong.checker.models.classes.results import Raised, readable
-from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
-from gong.checker.models.watching.locality import only_read
-from gong.checker.models.watching.purity import changes_nothing
-from gong.checker.values import Value, show, token
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError, StepError
+lazy from gong.checker.input.outside import guarding
+lazy from gong.checker.input.representations import differs_only_in_order, is_sorted
+lazy from gong.checker.input.trials import attempt, in_likely_order, sample
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
+lazy from gong.checker.models.classes.model import ClassModel, class_model, is_match
+lazy from gong.checker.models.classes.orders import Ascending, Descending
+lazy from gong.checker.models.classes.results import Raised, readable
+lazy from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
+lazy from gong.checker.models.watching.locality import only_read
+lazy from gong.checker.models.watching.purity import changes_nothing
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import Operation
 
 _REPEATED_MAX: Final = 20
 """The number of calls of each method that are repeated in other ways."""

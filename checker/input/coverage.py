@@ -4,12 +4,12 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from gong.checker.input.beginning import place_of
-from gong.checker.model import Model
-from gong.checker.models.names import OVERWRITES
-from gong.checker.models.swaps import Swapped
-from gong.checker.values import Value, show
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.models.swaps import Swapped
+lazy from gong.checker.values import Value, show
+lazy from gong.history import History, Operation, Outcome
 
 _MAY_NEVER_SUCCEED: Final = frozenset({"crash", "debug-topic-partitions"})
 """Jepsen's Kafka workload exempts these too. A `crash` exists to end its client."""

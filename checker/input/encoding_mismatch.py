@@ -9,14 +9,15 @@ import re
 from binascii import b2a_base64
 from collections.abc import Container, Hashable, Iterator
 from typing import Final
+lazy import json
 
-from gong.checker.errors import OperationError
-from gong.checker.input.beginning import InputRow
-from gong.checker.input.faithful import is_faithful
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import GETS
-from gong.checker.values import Value, show, token
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.beginning import InputRow
+lazy from gong.checker.input.faithful import is_faithful
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import GETS
+lazy from gong.checker.values import Value, show, token
 
 Name = tuple[Hashable, Hashable]
 """A key and a value."""
@@ -102,8 +103,6 @@ def _form(value: Value) -> str:
             return str(value if abs(value) <= EXACT_MAX else float(value))
         except OverflowError:
             return ""
-    import json  # noqa: PLC0415 - few values need it
-
     try:
         return json.dumps(value, separators=(",", ":"), ensure_ascii=False).casefold()
     except TypeError, ValueError:

@@ -14,17 +14,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.input.outside import guarding
-from gong.checker.input.reading import Reading
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.models.classes.model import ClassModel, class_model
-from gong.checker.models.classes.snapshots import restored
-from gong.checker.verdict import Undecided, Verdict
-from gong.findings import Kind
-from gong.history import Operation, Outcome
-from gong.history.python_calls import is_interruption
-from gong.history.ranks import ranks_of
+lazy from gong.checker.input.outside import guarding
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.classes.model import ClassModel, class_model
+lazy from gong.checker.models.classes.snapshots import restored
+lazy from gong.checker.verdict import Undecided, Verdict
+lazy from gong.findings import Kind
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.python_calls import is_interruption
+lazy from gong.history.ranks import ranks_of
 
 _Kind = tuple[str, str]
 """The name of a method, and that of an exception."""

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Final
 
-from gong.history import History
+lazy from gong.history import History
 
 _is_faithful: Final = ContextVar("faithful", default=False)
 

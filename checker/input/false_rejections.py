@@ -12,15 +12,15 @@ from typing import Final, NoReturn
 
 from msgspec.structs import replace
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.errors import CheckerError, ModelError
-from gong.checker.input.beginning import place_of
-from gong.checker.input.class_mistakes import (
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.errors import CheckerError, ModelError
+lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.input.class_mistakes import (
     reject_class_mistakes,
     reject_false_copies,
     reject_false_marks,
 )
-from gong.checker.input.representations import (
+lazy from gong.checker.input.representations import (
     HABIT_MIN,
     SCALAR_FORMS,
     changed,
@@ -30,16 +30,16 @@ from gong.checker.input.representations import (
     has_type,
     number,
 )
-from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, each_of
-from gong.checker.models.classes.model import acknowledges, class_model, place_of_model
-from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded
-from gong.checker.models.source.comparisons import Comparisons, FailedComparison
-from gong.checker.values import Value, scalars, show, token
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
-from gong.history.rich_values import fields_in
+lazy from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, each_of
+lazy from gong.checker.models.classes.model import acknowledges, class_model, place_of_model
+lazy from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded
+lazy from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+lazy from gong.checker.values import Value, scalars, show, token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
+lazy from gong.history.rich_values import fields_in
 
 _WORK_MAX: Final = 3_000_000
 """The examination takes a few thousand steps, and usually some milliseconds."""

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from gong.checker.verdict import Linearizable, NotLinearizable, Verdict
-from gong.history.python_calls import FORWARDED
+lazy from gong.checker.verdict import Linearizable, NotLinearizable, Verdict
+lazy from gong.history.python_calls import FORWARDED
 
 
 def with_forwarded(verdict: Verdict, header: Mapping[str, object]) -> Verdict:

@@ -3,11 +3,11 @@
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from gong.checker.errors import UnsupportedError
-from gong.checker.explain.optional import optional
-from gong.checker.model import Model
-from gong.checker.verdict import Undecided, Verdict
-from gong.findings import Kind
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.checker.explain.optional import optional
+lazy from gong.checker.model import Model
+lazy from gong.checker.verdict import Undecided, Verdict
+lazy from gong.findings import Kind
 
 OUTCOMES: Final = {False: "is violated", None: "is undecided", True: "holds"}
 """The words for each value of `holds`, from the worst to the best."""

@@ -13,18 +13,20 @@ from collections.abc import Callable, Container, Hashable, Iterable, Iterator, S
 from itertools import chain
 from typing import Final
 
-from gong.checker.answers import Answer, problem, reports_failure
-from gong.checker.budget import Budget
-from gong.checker.errors import OperationError
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.batches import is_batch, reject_batches
-from gong.checker.input.beginning import InputRow, first_rows, place_of, row_of
-from gong.checker.input.encoding_mismatch import EncodingMismatches
-from gong.checker.input.faithful import is_faithful
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.left_out import reject_if_explained
-from gong.checker.input.scope import annotators_in, clients_and_left_out
-from gong.checker.input.suspect_answers import (
+from gong.history import History, Operation, Outcome
+lazy from gong.checker.answers import Answer, problem, reports_failure
+lazy from gong.checker.budget import Budget
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.batches import is_batch, reject_batches
+lazy from gong.checker.input.beginning import InputRow, first_rows, place_of, row_of
+lazy from gong.checker.input.encoding_mismatch import EncodingMismatches
+lazy from gong.checker.input.faithful import is_faithful
+lazy from gong.checker.input.false_rejections import reject_false_rejection
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.left_out import reject_if_explained
+lazy from gong.checker.input.scope import annotators_in, clients_and_left_out
+lazy from gong.checker.input.suspect_answers import (
     LOOKED_AT,
     are_results_literal,
     failed_timeout_error,
@@ -35,18 +37,17 @@ from gong.checker.input.suspect_answers import (
     reject_sentinel_values,
     show_timeout,
 )
-from gong.checker.input.transactions import reject_transactions
-from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
-from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.models.versioned_store import VersionedStore
-from gong.checker.values import Value, show, token
-from gong.checker.verdict import Counterexample
-from gong.history import History, Operation, Outcome
-from gong.history.formats import porcupine
-from gong.history.operation import READS
-from gong.history.schema.kinds import meaning_of
+lazy from gong.checker.input.transactions import reject_transactions
+lazy from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
+lazy from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.versioned_store import VersionedStore
+lazy from gong.checker.values import Value, show, token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history.formats import porcupine
+lazy from gong.history.operation import READS
+lazy from gong.history.schema.kinds import meaning_of
 
 _ACKNOWLEDGED: Final = frozenset({"add", "broadcast", "enqueue", "transfer"})
 """The updates of the weaker guarantees, whose results the models do not read."""
@@ -83,8 +84,6 @@ def reject_false_violation(
         _reject_outcomes_as_results(history)
     is_unwrapped = isinstance(history, History) and history.format == porcupine.NAME
     if not is_built_in(model) and not isinstance(model, GuaranteeModel):
-        from gong.checker.input.false_rejections import reject_false_rejection  # noqa: PLC0415 - slow to import
-
         operations = _operations(interpreted(history, model))
         reject_false_rejection(operations, model, found, budget, is_unwrapped=is_unwrapped)
     elif is_unwrapped and model.initial == "":

@@ -14,16 +14,16 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from gong.checker.errors import CheckerError
 from gong.checker.model import ILLEGAL, Action, Model, State
-from gong.checker.models.classes.locks import LOCKS
-from gong.checker.models.classes.model import ClassModel
-from gong.checker.models.classes.snapshots import UncopyableError, restored, snapshot
-from gong.checker.values import Value
-from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
-from gong.findings import Finding, Kind
-from gong.history import Operation, Outcome
-from gong.history.recording.identities import constants_of, is_handle, objects_in
+lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.models.classes.locks import LOCKS
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.classes.snapshots import UncopyableError, restored, snapshot
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+lazy from gong.findings import Finding, Kind
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.recording.identities import constants_of, is_handle, objects_in
 
 type Recheck = Callable[[list[Operation], Model], Verdict]
 

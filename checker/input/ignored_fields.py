@@ -16,15 +16,21 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.errors import OperationError
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided, Verdict
-from gong.history import History, HistoryError, Operation, Outcome
-from gong.history.formats.extra_fields import joined_key
-from gong.history.schema.fields import IGNORED, Record, describe_fields, plain
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.verdict import (
+    Counterexample,
+    Linearizable,
+    NotLinearizable,
+    Undecided,
+    Verdict,
+)
+lazy from gong.history import History, HistoryError, Operation, Outcome
+lazy from gong.history.formats.extra_fields import joined_key
+lazy from gong.history.schema.fields import IGNORED, Record, describe_fields, plain
 
-Recheck = Callable[[list[Operation], Meter], Verdict]
+type Recheck = Callable[[list[Operation], Meter], Verdict]
 """Checks other operations in the same way as the history was checked."""
 
 _WORK: Final = 5_000_000
@@ -41,7 +47,7 @@ _PAIRED_MAX: Final = 6
 _ROUTING: Final = re.compile("node|host|server|replica|leader|backend|peer|^term$")
 """Such a field says where a request went. A split that helps then suggests a split brain, not a key."""
 
-_Row = tuple[Operation, Record]
+type _Row = tuple[Operation, Record]
 
 
 def caveat(

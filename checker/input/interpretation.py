@@ -16,15 +16,17 @@ from weakref import WeakKeyDictionary
 
 from msgspec.structs import replace
 
-from gong.checker.limits import is_over, watched
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.models.swaps import SWAPS, Swapped, as_register_operation
-from gong.checker.values import Value
 from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns, OperationsView
-from gong.history.files.columnar import columns_of
-from gong.history.operation import TAKES, reports_empty
+lazy from gong.checker.input.exceptions import with_exceptions
+lazy from gong.checker.input.mapped_calls import as_called, has_usual_operations
+lazy from gong.checker.limits import is_over, watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.swaps import SWAPS, Swapped, as_register_operation
+lazy from gong.checker.values import Value
+lazy from gong.history.files.columnar import columns_of
+lazy from gong.history.operation import TAKES, reports_empty
 
 _WITHOUT_SWAPS: Final = WeakKeyDictionary[Columns, tuple[list[Operation], Columns | None]]()
 """Each stage after a verdict interprets the history again, and this conversion takes longer than the check."""
@@ -119,9 +121,6 @@ def _with_python_calls(
     operations = history.operations if isinstance(history, History) else history
     if isinstance(operations, OperationsView) or not any(o.pycall for o in watched(operations)):
         return history
-    from gong.checker.input.exceptions import with_exceptions  # noqa: PLC0415 - only for a recording
-    from gong.checker.input.mapped_calls import as_called, has_usual_operations  # noqa: PLC0415
-
     changed = operations if has_usual_operations(model) else as_called(operations)
     changed = with_exceptions(changed, model)
     if changed is operations or not isinstance(history, History):

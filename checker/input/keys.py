@@ -9,19 +9,20 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.errors import CheckerError
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.interpretation import Interpreter
-from gong.checker.input.reading import Reading
-from gong.checker.limits import LimitReached, limited
-from gong.checker.model import ILLEGAL, Model, State
-from gong.checker.models.built_in import is_built_in
-from gong.checker.values import token
-from gong.findings import Kind
-from gong.history import History, Operation, Outcome
-from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair
-from gong.history.schema.readings import settled, unsplit
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.interpretation import Interpreter
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.model import ILLEGAL, Model, State
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.values import token
+lazy from gong.findings import Kind
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair
+lazy from gong.history.schema.readings import settled, unsplit
 
 _WORK_MAX: Final = 1_000_000
 """The work of trying one reading. It usually takes a few milliseconds."""
@@ -69,8 +70,6 @@ def _is_keyed(whole: History, by_key: History, model: Model) -> bool | None:
 
 def _are_arguments(operations: Sequence[Operation], model: Model) -> bool:
     """Whether the model is a class whose methods have a parameter for each half of the pairs."""
-    from gong.checker.models.classes.model import class_model  # noqa: PLC0415 - slow to import
-
     own = class_model(model)
     if own is None or any(model.problem(model.action(one)) for one in operations):
         return False

@@ -9,12 +9,12 @@ from numbers import Number
 
 from msgspec import UNSET
 
-from gong.checker.errors import OperationError
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.values import Value, show
-from gong.history import Operation, Outcome
-from gong.history.operation import READS, WRITES
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.values import Value, show
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.operation import READS, WRITES
 
 
 class Violated:

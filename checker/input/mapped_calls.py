@@ -9,19 +9,19 @@ from itertools import chain
 
 from msgspec import structs
 
-from gong.checker.errors import OperationError
-from gong.checker.input.reach import Reach
-from gong.checker.model import Model, as_written
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.models.starting import BaseModel
-from gong.checker.values import token
-from gong.checker.verdict import Counterexample
-from gong.history import Operation, Outcome
-from gong.history.recording.binding import SEVERAL_KEYS, written_by
-from gong.history.recording.calls import PlainData, listed, value_of
-from gong.history.recording.identities import objects_in
-from gong.history.recording.unrecorded import keys_among, spelling
-from gong.history.typed_values import Decoder, encoded
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.reach import Reach
+lazy from gong.checker.model import Model, as_written
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.starting import BaseModel
+lazy from gong.checker.values import token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.recording.binding import SEVERAL_KEYS, written_by
+lazy from gong.history.recording.calls import PlainData, listed, value_of
+lazy from gong.history.recording.identities import objects_in
+lazy from gong.history.recording.unrecorded import keys_among, spelling
+lazy from gong.history.typed_values import Decoder, encoded
 
 
 def has_usual_operations(model: Model) -> bool:

@@ -17,14 +17,14 @@ from weakref import WeakKeyDictionary
 
 from msgspec import Struct, structs
 
-from gong.checker.errors import ModelError, StepError
-from gong.checker.input.class_mistakes import reject_class_mistakes
-from gong.checker.input.trials import in_likely_order, sample
-from gong.checker.limits import LimitReached, current_meter, watched
-from gong.checker.model import ILLEGAL, Action, Model, Several, State, as_written
-from gong.checker.models.classes.model import ClassModel, class_model
-from gong.checker.support.user_code import place_of_definition
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError, StepError
+lazy from gong.checker.input.class_mistakes import reject_class_mistakes
+lazy from gong.checker.input.trials import in_likely_order, sample
+lazy from gong.checker.limits import LimitReached, current_meter, watched
+lazy from gong.checker.model import ILLEGAL, Action, Model, Several, State, as_written
+lazy from gong.checker.models.classes.model import ClassModel, class_model
+lazy from gong.checker.support.user_code import place_of_definition
+lazy from gong.history import Operation, Outcome
 
 _TRIALS_PER_KIND: Final = 10
 """The number of operations with one name and one type of result that are tried on immutable states."""

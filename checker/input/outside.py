@@ -8,15 +8,15 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final, NoReturn
 
-from gong.checker.errors import CheckerError, ModelError
-from gong.checker.input.trials import in_likely_order, sample
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.models.classes.model import ClassModel, class_model
-from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
-from gong.checker.values import token
-from gong.history import Operation
-from gong.outside_state import OutsideState, first_seen
+lazy from gong.checker.errors import CheckerError, ModelError
+lazy from gong.checker.input.trials import in_likely_order, sample
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.classes.model import ClassModel, class_model
+lazy from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
+lazy from gong.outside_state import OutsideState, first_seen
 
 _NEIGHBOURS: Final = 4
 """Each call is also tried after each of this many calls before it and after it, as a search would."""

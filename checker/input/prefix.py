@@ -4,8 +4,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from gong.checker.limits import watched
-from gong.history import Operation, Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.history import Operation, Outcome
 
 
 def as_of(called: Iterable[Operation], end: float) -> list[Operation]:

@@ -4,12 +4,12 @@ from collections.abc import Sequence
 from math import inf
 from typing import Final
 
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.classes.model import class_model
-from gong.checker.values import Value, token
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.values import Value, token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 
 class Reach:

@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from typing import NamedTuple
 
-from gong.checker.model import Model
-from gong.checker.verdict import Verdict
-from gong.findings import Kind
-from gong.history import History, Operation
+lazy from gong.checker.model import Model
+lazy from gong.checker.verdict import Verdict
+lazy from gong.findings import Kind
+lazy from gong.history import History, Operation
 
 
 class Reading(NamedTuple):

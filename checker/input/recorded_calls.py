@@ -6,20 +6,20 @@ from itertools import pairwise
 from math import inf
 from typing import Any, NoReturn
 
-from gong.checker.errors import OperationError
-from gong.checker.input.exceptions import unchecked_exceptions
-from gong.checker.input.outside import reject_recorded_changes
-from gong.checker.model import Model
-from gong.checker.models.classes.model import ClassModel, class_model
-from gong.checker.models.classes.snapshots import restored
-from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Verdict
-from gong.history import History, Operation
-from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
-from gong.history.recording.identities import objects_in
-from gong.history.recording.unseen import Change, digests
-from gong.history.typed_values import opaque_parts
+lazy from gong.checker.errors import OperationError
 lazy from gong.checker.input import threads  # it imports `logging`
+lazy from gong.checker.input.exceptions import unchecked_exceptions
 lazy from gong.checker.input.identities import Identities
+lazy from gong.checker.input.outside import reject_recorded_changes
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.classes.model import ClassModel, class_model
+lazy from gong.checker.models.classes.snapshots import restored
+lazy from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Verdict
+lazy from gong.history import History, Operation
+lazy from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
+lazy from gong.history.recording.identities import objects_in
+lazy from gong.history.recording.unseen import Change, digests
+lazy from gong.history.typed_values import opaque_parts
 
 
 def questioned(

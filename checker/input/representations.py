@@ -6,8 +6,8 @@ from contextlib import suppress
 from decimal import Decimal
 from typing import Final
 
-from gong.checker.errors import CheckerError
-from gong.checker.values import Value, token
+lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.values import Value, token
 
 HABIT_MIN: Final = 3
 """A wrong result may be 0 in place of null by chance. From this many, it is how the history is recorded."""

@@ -11,21 +11,23 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from typing import Final
 
-from gong.checker.errors import OperationError
-from gong.checker.input.beginning import LOOKED_AT, place_of
-from gong.checker.input.interpretation import Interpreter, interpreted
-from gong.checker.input.left_out import Violated, unchecked_process_error
-from gong.checker.input.transactions import reject_transactions
-from gong.checker.input.unclear_locks import reject_unclear_locks
-from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.values import IncomparableError, Value, show, token
-from gong.history import Event, History, Invocation, Ok, Operation, Outcome
-from gong.history.columns import ABSENT, NULL, TEXT
-from gong.history.formats.porcupine import WHOLE, why_whole
-from gong.history.operation import READS, RESPONSE_IS_WRITTEN, TRANSACTION
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.beginning import LOOKED_AT, place_of
+lazy from gong.checker.input.interpretation import Interpreter, interpreted
+lazy from gong.checker.input.left_out import Violated, unchecked_process_error
+lazy from gong.checker.input.transactions import reject_transactions
+lazy from gong.checker.input.unclear_locks import reject_unclear_locks
+lazy from gong.checker.input.unkeyed import ObjectNames, reject_unkeyed
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.catalogue import MODELS
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.values import IncomparableError, Value, show, token
+lazy from gong.history import Event, History, Invocation, Ok, Operation, Outcome
+lazy from gong.history.columns import ABSENT, NULL, TEXT
+lazy from gong.history.formats.porcupine import WHOLE, why_whole
+lazy from gong.history.operation import READS, RESPONSE_IS_WRITTEN, TRANSACTION
 
 NEMESIS: Final = "nemesis"
 """The process whose events are always annotations."""
@@ -46,8 +48,6 @@ _OTHER_WORDS: Final = frozenset({
 @cache
 def _client_operation_names() -> frozenset[str]:
     """Return the operation names that identify a client, possibly of a different model."""
-    from gong.checker.models.catalogue import MODELS  # noqa: PLC0415 - rarely needed
-
     return _OTHER_WORDS.union(*(model.operations for model in MODELS.values()))
 
 
@@ -107,8 +107,6 @@ def _reject_replaced_arguments(history: History | list[Operation], model: Model)
             "in a Jepsen history, the response of a :put or a :write holds the value that was "
             f"written; to record its result for the model {model.name}, name it :{other_name}"
         )
-    from gong.checker.models.classes.model import class_model  # noqa: PLC0415 - slow to import
-
     own, f = class_model(model), replaced.partition(" ")[0]
     if own is not None and f in own.operations and own.returns(f):
         raise OperationError(

@@ -17,19 +17,19 @@ from functools import reduce
 from operator import or_
 from typing import Final
 
-from gong.checker.answers import reports_failure
-from gong.checker.errors import OperationError
-from gong.checker.input.batches import reject_returned_batch
-from gong.checker.input.beginning import InputRow, first_rows, place_of
-from gong.checker.input.encoding_mismatch import EXACT_MAX, EncodingMismatches
-from gong.checker.input.faithful import is_faithful
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS, PUTS
-from gong.checker.values import Value, show, token, value_of
-from gong.history import History, Operation, Outcome
-from gong.history.columns import NUMBER, TEXT, Columns
+lazy from gong.checker.answers import reports_failure
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.batches import reject_returned_batch
+lazy from gong.checker.input.beginning import InputRow, first_rows, place_of
+lazy from gong.checker.input.encoding_mismatch import EXACT_MAX, EncodingMismatches
+lazy from gong.checker.input.faithful import is_faithful
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.values import Value, show, token, value_of
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import NUMBER, TEXT, Columns
 
 _PUTS_IN: Final = PUTS | {"add", "append"}
 

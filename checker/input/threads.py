@@ -8,14 +8,14 @@ from contextlib import suppress
 from itertools import cycle
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.input.outside import guarding
-from gong.checker.input.trials import in_likely_order
-from gong.checker.models.classes.model import ClassModel
-from gong.checker.models.classes.results import readable
-from gong.checker.models.classes.snapshots import restored
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.input.outside import guarding
+lazy from gong.checker.input.trials import in_likely_order
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.classes.results import readable
+lazy from gong.checker.models.classes.snapshots import restored
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 _CALLS_MAX: Final = 1_000
 _THREADS_MAX: Final = 8

@@ -10,14 +10,14 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.beginning import place_of
-from gong.checker.input.reading import Reading
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.verdict import Invalid, NotLinearizable, Verdict
-from gong.findings import Kind
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.verdict import Invalid, NotLinearizable, Verdict
+lazy from gong.findings import Kind
+lazy from gong.history import History, Operation, Outcome
 
 _COMPARED_MAX: Final = 100
 """This bounds the work if a clock has thousands of calls in each tick."""

@@ -8,14 +8,14 @@ single value that was never written. So would the result of a read of several ob
 
 from typing import Final
 
-from gong.checker.errors import OperationError
-from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.values import Value, show
-from gong.history import History, Operation
-from gong.history.operation import READS, TRANSACTION
-from gong.history.schema.keyed import is_blank
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.values import Value, show
+lazy from gong.history import History, Operation
+lazy from gong.history.operation import READS, TRANSACTION
+lazy from gong.history.schema.keyed import is_blank
 
 _MICRO_OPERATIONS: Final = frozenset({"r", "w", "read", "write", "append", "inc", "add"})
 _PARTS: Final = 3

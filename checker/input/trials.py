@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, Action, Model, State
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ILLEGAL, Action, Model, State
+lazy from gong.history import Operation, Outcome
 
 _FIRST: Final = 200
 """Most mistakes show at the first use of an operation, but some need a state with several entries."""

@@ -3,14 +3,14 @@
 Taken literally, such histories cause false positives. The error says what to record instead.
 """
 
-from gong.checker.errors import OperationError
-from gong.checker.input.beginning import place_of
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.models.mutex import Mutex
-from gong.checker.values import show
-from gong.history import History, Operation, Outcome
-from gong.history.columns import FALSE, TEXT
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.mutex import Mutex
+lazy from gong.checker.values import show
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import FALSE, TEXT
 
 
 def reject_unclear_locks(history: History | list[Operation], model: Model) -> None:

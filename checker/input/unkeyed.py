@@ -8,15 +8,15 @@ all reads but one look stale.
 
 from typing import NoReturn
 
-from gong.checker.errors import OperationError
-from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.values import Value, show
-from gong.history import History, Operation
-from gong.history.operation import READS, WRITES, Outcome
-from gong.history.schema.fields import KEY, Fields
-from gong.history.schema.keyed import is_key, is_pair, only_item
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.values import Value, show
+lazy from gong.history import History, Operation
+lazy from gong.history.operation import READS, WRITES, Outcome
+lazy from gong.history.schema.fields import KEY, Fields
+lazy from gong.history.schema.keyed import is_key, is_pair, only_item
 
 
 def reject_unkeyed(history: History | list[Operation], names: ObjectNames) -> None:

@@ -6,13 +6,13 @@ its key can exclude a call.
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from gong.checker.input.reach import Reach
-from gong.checker.model import Model
-from gong.checker.verdict import Counterexample
-from gong.findings import Finding, Kind
-from gong.history import Operation
-from gong.history.python_calls import UNRECORDED
-from gong.history.recording.unrecorded import spelling
+lazy from gong.checker.input.reach import Reach
+lazy from gong.checker.model import Model
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.findings import Finding, Kind
+lazy from gong.history import Operation
+lazy from gong.history.python_calls import UNRECORDED
+lazy from gong.history.recording.unrecorded import spelling
 
 
 def unrecorded_calls(

@@ -7,13 +7,13 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import chain
 from typing import Final, NamedTuple
 
-from gong.checker.input.beginning import InputRow
-from gong.checker.model import Model
 from gong.checker.models.built_in import Nesting, record_of
-from gong.checker.models.predicates import RowReader
 from gong.checker.values import Value
-from gong.history import Operation
 from gong.history.operation import READS, is_transaction
+lazy from gong.checker.input.beginning import InputRow
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.predicates import RowReader
+lazy from gong.history import Operation
 
 _Pair = tuple[Value, Value]
 """A key and a value."""

@@ -4,15 +4,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Self
 
-from gong.checker.doubting.survey import doubts_in
-from gong.checker.model import Model
-from gong.checker.pipeline import questioning
-from gong.checker.stages.case import Case
-from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Undecided, Verdict
-from gong.conclusion import Declaration, conclude
-from gong.findings import Column, Finding, Kind, Level
+lazy from gong.checker.doubting.survey import doubts_in
 lazy from gong.checker.known.names import declaration_for_check
 lazy from gong.checker.known.violations import accepted_violations
+lazy from gong.checker.model import Model
+lazy from gong.checker.pipeline import questioning
+lazy from gong.checker.stages.case import Case
+lazy from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Undecided, Verdict
+lazy from gong.conclusion import Declaration, conclude
+lazy from gong.findings import Column, Finding, Kind, Level
 
 ARGUMENT: Final = "known_failure="
 FLAG: Final = "--known-failure "

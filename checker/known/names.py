@@ -6,17 +6,17 @@ from difflib import get_close_matches
 from typing import Final
 
 from gong.checker.causal import explain as causal
-from gong.checker.errors import UnsupportedError
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees import bank, counter_bounds, echo, eventual_counter, unique_ids
 from gong.checker.guarantees.kafka import contents, delivery, order
-from gong.checker.model import Model
 from gong.checker.models import isolation
-from gong.checker.models.built_in import is_built_in
 from gong.checker.mvcc import findings as mvcc
-from gong.conclusion import Declaration
 from gong.findings import Column, Kind
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.conclusion import Declaration
 
 NAMES: Final = (
     *(kind for kind in Kind if Column.CHECK in kind.columns),

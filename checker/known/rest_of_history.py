@@ -12,20 +12,20 @@ from typing import Any
 
 from msgspec import structs
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.follow_up.damage import counts_losses, misses_writes
-from gong.checker.follow_up.final_reads import anomaly_of_final_reads, final_reads_of
-from gong.checker.follow_up.final_state import is_in_real_time
-from gong.checker.follow_up.lost_writes import RegisterHistory, holds_values
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.tally import Tally
-from gong.checker.model import ANYWHERE, Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.values import token
-from gong.checker.verdict import Counterexample, Invalid, NotLinearizable, Undecided, Verdict
-from gong.conclusion import MISSED_WRITE, UNDECIDED
-from gong.findings import Finding, Kind, Level
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.follow_up.damage import counts_losses, misses_writes
+lazy from gong.checker.follow_up.final_reads import anomaly_of_final_reads, final_reads_of
+lazy from gong.checker.follow_up.final_state import is_in_real_time
+lazy from gong.checker.follow_up.lost_writes import RegisterHistory, holds_values
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.model import ANYWHERE, Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.values import token
+lazy from gong.checker.verdict import Counterexample, Invalid, NotLinearizable, Undecided, Verdict
+lazy from gong.conclusion import MISSED_WRITE, UNDECIDED
+lazy from gong.findings import Finding, Kind, Level
+lazy from gong.history import History, Operation, Outcome
 
 _WORK_MAX, _WORK_OF_A_CHECK = 400_000, 2_000
 """The repeated checks of a history may read so many operations, each counting as at least so many. That

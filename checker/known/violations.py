@@ -4,20 +4,20 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from math import inf
 
-from gong.bugs import has_bugs
-from gong.checker.doubting.survey import clients_of
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.follow_up.damage import with_damage
-from gong.checker.follow_up.final_reads import final_reads_of
-from gong.checker.follow_up.lost_writes import Recovery
-from gong.checker.formal import check
-from gong.checker.known.rest_of_history import RestOfHistory, anomaly
-from gong.checker.model import Model
-from gong.checker.stages.case import Case
-from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Verdict
-from gong.conclusion import Declaration, declaration_for
-from gong.findings import Finding
-from gong.history import History
+lazy from gong.bugs import has_bugs
+lazy from gong.checker.doubting.survey import clients_of
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.follow_up.damage import with_damage
+lazy from gong.checker.follow_up.final_reads import final_reads_of
+lazy from gong.checker.follow_up.lost_writes import Recovery
+lazy from gong.checker.formal import check
+lazy from gong.checker.known.rest_of_history import RestOfHistory, anomaly
+lazy from gong.checker.model import Model
+lazy from gong.checker.stages.case import Case
+lazy from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Verdict
+lazy from gong.conclusion import Declaration, declaration_for
+lazy from gong.findings import Finding
+lazy from gong.history import History
 
 
 def accepted_violations[Violation: NotLinearizable | Invalid](

@@ -13,23 +13,23 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.budget import Meter
-from gong.checker.errors import ModelError
-from gong.checker.explain.hard_keys import Suspicion, hard_key
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.linearizability.shrink.cut_down import cut_down_within
-from gong.checker.model import Model, defines
-from gong.checker.models.classes.model import class_model
-from gong.checker.models.locality import has_source
-from gong.checker.support.shrink_steps import Rule
-from gong.checker.support.user_code import place_of_definition
-from gong.checker.verdict import Counterexample, NotLinearizable, Undecided
-from gong.checker.verifier.brute_force import has_order
-from gong.checker.verifier.certificate import CoreEvidence
-from gong.checker.verifier.conditions import RemainingHistory
-from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
-from gong.findings import Kind
-from gong.history import Operation, Outcome
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.explain.hard_keys import Suspicion, hard_key
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.linearizability.shrink.cut_down import cut_down_within
+lazy from gong.checker.model import Model, defines
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.models.locality import has_source
+lazy from gong.checker.support.shrink_steps import Rule
+lazy from gong.checker.support.user_code import place_of_definition
+lazy from gong.checker.verdict import Counterexample, NotLinearizable, Undecided
+lazy from gong.checker.verifier.brute_force import has_order
+lazy from gong.checker.verifier.certificate import CoreEvidence
+lazy from gong.checker.verifier.conditions import RemainingHistory
+lazy from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
+lazy from gong.findings import Kind
+lazy from gong.history import Operation, Outcome
 
 STRICT_PROOFS: Final = "GONG_STRICT_PROOFS"
 """gong's tests and benchmarks set this variable. Their models are right, so a rejected proof is a bug."""

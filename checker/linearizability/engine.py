@@ -9,19 +9,17 @@ this interface.
 """
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
+lazy from concurrent.futures import Executor
 
 from msgspec import Struct, field
 
-from gong.checker.budget import Meter
-from gong.checker.model import Model
-from gong.checker.support.shrink_steps import Step
 from gong.checker.verdict import Counterexample, Statistics, Undecided
-from gong.history import History, Operation
-from gong.history.columns import Columns
-
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.model import Model
+lazy from gong.checker.support.shrink_steps import Step
+lazy from gong.history import History, Operation
+lazy from gong.history.columns import Columns
 
 
 class SweepHint(Protocol):

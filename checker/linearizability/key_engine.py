@@ -5,12 +5,12 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import Finding
-from gong.checker.explain.wording import explanation_of
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.explain.findings import Finding
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 
 class Accepted(Struct, frozen=True):

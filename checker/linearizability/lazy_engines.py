@@ -3,158 +3,111 @@
 Importing all engines would take longer than checking a small history.
 """
 
-# ruff: noqa: N813, PLC0415, PLR0912 - tables of imports, which mypy and editors can follow
+# ruff: noqa: PLW0108 - each lambda defers an import
 
 from collections.abc import Callable
+from typing import Final
 
-from gong.checker.budget import Meter
-from gong.checker.linearizability.engine import Engine
-from gong.checker.model import Model
-from gong.checker.verdict import Verdict
-from gong.history import History, Operation
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.linearizability.columnar import sweeps, zones
+lazy from gong.checker.linearizability.engine import Engine
+lazy from gong.checker.linearizability.excerpts import contradiction, suspects, windows
 lazy from gong.checker.linearizability.key_engine import KeyEngine
+lazy from gong.checker.linearizability.per_key import all_keys
+lazy from gong.checker.linearizability.search import general
 lazy from gong.checker.linearizability.search.general import KeySearch
+lazy from gong.checker.linearizability.specialized.collections.exact_search import (
+    ExactCollectionSearch,
+)
+lazy from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
+lazy from gong.checker.linearizability.specialized.collections.greedy_matching import (
+    for_fifo_queue,
+    for_priority_queue,
+)
+lazy from gong.checker.linearizability.specialized.collections.priority_queue import (
+    DistinctPriorityQueue,
+)
+lazy from gong.checker.linearizability.specialized.collections.retries import RetriedQueue
+lazy from gong.checker.linearizability.specialized.collections.stack import DistinctStack
+lazy from gong.checker.linearizability.specialized.counters.different_steps import DifferentSteps
+lazy from gong.checker.linearizability.specialized.counters.equal_steps import EqualSteps
+lazy from gong.checker.linearizability.specialized.lists.appends import AppendedList, AppendedText
+lazy from gong.checker.linearizability.specialized.lists.equal_pieces import EqualPieces
+lazy from gong.checker.linearizability.specialized.lists.prefixes import ListPrefixes
+lazy from gong.checker.linearizability.specialized.mutex import OwnedMutex, UnownedMutex
+lazy from gong.checker.linearizability.specialized.registers.register import RegisterZones
+lazy from gong.checker.linearizability.specialized.set.by_element import SetElements
+lazy from gong.checker.linearizability.specialized.set.few_elements import FewElements
+lazy from gong.checker.linearizability.specialized.set.reads import SetReads
+lazy from gong.checker.linearizability.user_models import schedule
+lazy from gong.checker.linearizability.variants import counter_sums, silent_adds
+lazy from gong.checker.linearizability.variants.silent_set import SilentElements
+lazy from gong.checker.linearizability.versioned import engine as versions
+lazy from gong.checker.model import Model
+lazy from gong.checker.verdict import Verdict
+lazy from gong.history import History, Operation
 
-VariantChooser = Callable[
+type VariantChooser = Callable[
     [History | list[Operation], Model, Meter, Callable[..., Verdict]], Model | Verdict
 ]
+
+_ENGINES: Final[dict[str, Callable[[], Engine]]] = {
+    "zones": lambda: zones.run,
+    "sweep": lambda: sweeps.run,
+    "contradiction": lambda: contradiction.run,
+    "window": lambda: windows.run,
+    "few-suspects": lambda: suspects.run,
+    "many-suspects": lambda: suspects.run,
+    "versions": lambda: versions.run,
+    "per-key": lambda: all_keys.run,
+}
+_KEY_ENGINES: Final[dict[str, Callable[[], KeyEngine]]] = {
+    "register-zones": lambda: RegisterZones(),
+    "appended-text": lambda: AppendedText(),
+    "equal-pieces": lambda: EqualPieces(),
+    "appended-list": lambda: AppendedList(),
+    "prefixes": lambda: ListPrefixes(),
+    "set-elements": lambda: SetElements(),
+    "set-reads": lambda: SetReads(),
+    "few-elements": lambda: FewElements(),
+    "silent-elements": lambda: SilentElements(),
+    "unowned-mutex": lambda: UnownedMutex(),
+    "owned-mutex": lambda: OwnedMutex(),
+    "equal-steps": lambda: EqualSteps(),
+    "different-steps": lambda: DifferentSteps(),
+    "distinct-queue": lambda: DistinctQueue(),
+    "retried-queue": lambda: RetriedQueue(),
+    "distinct-stack": lambda: DistinctStack(),
+    "distinct-priority-queue": lambda: DistinctPriorityQueue(),
+    "exact-collection": lambda: ExactCollectionSearch(),
+    "greedy-queue": lambda: for_fifo_queue(),
+    "greedy-priority-queue": lambda: for_priority_queue(),
+}
+_SEARCHES: Final[dict[str, Callable[[], KeySearch]]] = {
+    "general": lambda: general.search_key,
+    "user-models": lambda: schedule.search_key,
+}
+_VARIANT_CHOOSERS: Final[dict[str, Callable[[], VariantChooser]]] = {
+    "silent-adds": lambda: silent_adds.choose,
+    "counter-sums": lambda: counter_sums.choose,
+}
 
 
 def engine(name: str) -> Engine:
     """Return an engine that checks a whole history."""
-    run: Engine
-    match name:
-        case "zones":
-            from gong.checker.linearizability.columnar.zones import run
-        case "sweep":
-            from gong.checker.linearizability.columnar.sweeps import run
-        case "contradiction":
-            from gong.checker.linearizability.excerpts.contradiction import run
-        case "window":
-            from gong.checker.linearizability.excerpts.windows import run
-        case "few-suspects" | "many-suspects":
-            from gong.checker.linearizability.excerpts.suspects import run
-        case "versions":
-            from gong.checker.linearizability.versioned.engine import run
-        case "per-key":
-            from gong.checker.linearizability.per_key.all_keys import run
-        case _:
-            raise KeyError(name)
-    return run
+    return _ENGINES[name]()
 
 
 def key_engine(name: str) -> KeyEngine:
     """Return an engine that checks one key."""
-    create: Callable[[], KeyEngine]
-    match name:
-        case "register-zones":
-            from gong.checker.linearizability.specialized.registers.register import (
-                RegisterZones as create,
-            )
-        case "appended-text":
-            from gong.checker.linearizability.specialized.lists.appends import (
-                AppendedText as create,
-            )
-        case "equal-pieces":
-            from gong.checker.linearizability.specialized.lists.equal_pieces import (
-                EqualPieces as create,
-            )
-        case "appended-list":
-            from gong.checker.linearizability.specialized.lists.appends import (
-                AppendedList as create,
-            )
-        case "prefixes":
-            from gong.checker.linearizability.specialized.lists.prefixes import (
-                ListPrefixes as create,
-            )
-        case "set-elements":
-            from gong.checker.linearizability.specialized.set.by_element import (
-                SetElements as create,
-            )
-        case "set-reads":
-            from gong.checker.linearizability.specialized.set.reads import SetReads as create
-        case "few-elements":
-            from gong.checker.linearizability.specialized.set.few_elements import (
-                FewElements as create,
-            )
-        case "silent-elements":
-            from gong.checker.linearizability.variants.silent_set import SilentElements as create
-        case "unowned-mutex":
-            from gong.checker.linearizability.specialized.mutex import UnownedMutex as create
-        case "owned-mutex":
-            from gong.checker.linearizability.specialized.mutex import OwnedMutex as create
-        case "equal-steps":
-            from gong.checker.linearizability.specialized.counters.equal_steps import (
-                EqualSteps as create,
-            )
-        case "different-steps":
-            from gong.checker.linearizability.specialized.counters.different_steps import (
-                DifferentSteps as create,
-            )
-        case _:
-            return _collection_engine(name)
-    return create()
-
-
-def _collection_engine(name: str) -> KeyEngine:
-    create: Callable[[], KeyEngine]
-    match name:
-        case "distinct-queue":
-            from gong.checker.linearizability.specialized.collections.fifo_queue import (
-                DistinctQueue as create,
-            )
-        case "retried-queue":
-            from gong.checker.linearizability.specialized.collections.retries import (
-                RetriedQueue as create,
-            )
-        case "distinct-stack":
-            from gong.checker.linearizability.specialized.collections.stack import (
-                DistinctStack as create,
-            )
-        case "distinct-priority-queue":
-            from gong.checker.linearizability.specialized.collections.priority_queue import (
-                DistinctPriorityQueue as create,
-            )
-        case "exact-collection":
-            from gong.checker.linearizability.specialized.collections.exact_search import (
-                ExactCollectionSearch as create,
-            )
-        case "greedy-queue":
-            from gong.checker.linearizability.specialized.collections.greedy_matching import (
-                for_fifo_queue as create,
-            )
-        case "greedy-priority-queue":
-            from gong.checker.linearizability.specialized.collections.greedy_matching import (
-                for_priority_queue as create,
-            )
-        case _:
-            raise KeyError(name)
-    return create()
+    return _KEY_ENGINES[name]()
 
 
 def search(name: str) -> KeySearch:
     """Return a search of one key."""
-    match name:
-        case "general":
-            from gong.checker.linearizability.search import general
-
-            return general.search_key
-        case "user-models":
-            from gong.checker.linearizability.user_models import schedule
-
-            return schedule.search_key
-        case _:
-            raise KeyError(name)
+    return _SEARCHES[name]()
 
 
 def variant_chooser(name: str) -> VariantChooser:
     """Return a function that chooses among the variants of a model."""
-    choose: VariantChooser
-    match name:
-        case "silent-adds":
-            from gong.checker.linearizability.variants.silent_adds import choose
-        case "counter-sums":
-            from gong.checker.linearizability.variants.counter_sums import choose
-        case _:
-            raise KeyError(name)
-    return choose
+    return _VARIANT_CHOOSERS[name]()

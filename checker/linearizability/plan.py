@@ -10,12 +10,12 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.linearizability import lazy_engines
-from gong.checker.linearizability.engine import Task
-from gong.checker.model import Model
-from gong.checker.models.built_in import record_of
-from gong.checker.models.routes import Plan
+lazy from gong.checker.linearizability import lazy_engines
+lazy from gong.checker.linearizability.engine import Task
 lazy from gong.checker.linearizability.key_engine import KeyEngine
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import record_of
+lazy from gong.checker.models.routes import Plan
 
 _FEW_SUSPECTS: Final = 100
 """Up to this number, the suspects explain a violation better than a window does."""
@@ -75,12 +75,3 @@ def key_engines(model: Model) -> tuple[KeyEngine, ...]:
 @cache
 def _key_engines(names: tuple[str, ...]) -> tuple[KeyEngine, ...]:
     return tuple(lazy_engines.key_engine(name) for name in names)
-
-
-def preload(model: Model) -> None:
-    """Import all engines that `model` may need, so that a time limit is not spent on imports."""
-    plan = plan_of(model)
-    for name in (*plan.first, *plan.on_columns, PER_KEY):
-        lazy_engines.engine(name)
-    key_engines(model)
-    lazy_engines.search(plan.search)

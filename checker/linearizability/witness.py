@@ -11,11 +11,11 @@ from collections.abc import Hashable, Iterable, Sequence
 from itertools import accumulate
 from operator import attrgetter, itemgetter
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.model import Model, Running
-from gong.checker.models.built_in import is_built_in
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model, Running
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.history import Operation, Outcome
 
 
 def validate_order(

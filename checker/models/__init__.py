@@ -7,7 +7,7 @@ and queries of transactions, and `source` analyses the code of a user's model.
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

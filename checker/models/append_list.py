@@ -3,11 +3,11 @@
 from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.errors import ModelError
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Running, State
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show, token, value_of
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.values import Value, show, token, value_of
 
 _PLAIN: Final = frozenset({str, int, type(None)})
 

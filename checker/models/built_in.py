@@ -14,9 +14,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.model import Model
 from gong.checker.models.routes import OF_ITEMS, OF_REGISTERS, OF_SUMS, SWEPT, Plan
 from gong.checker.models.traits import Traits
+lazy from gong.checker.model import Model
 
 
 class Nesting(Enum):

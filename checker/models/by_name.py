@@ -6,13 +6,14 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
 
-from gong.checker.errors import ModelError
-from gong.checker.model import Model, as_written
 from gong.checker.models.built_in import BUILT_IN, is_built_in
-from gong.checker.models.instances import instance_of
-from gong.checker.support.spelling import closest
-from gong.checker.support.user_code import described, module_from_file, place_in_user_code
-from gong.methods import operations_of, public_methods
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.model import Model, as_written
+lazy from gong.checker.models.classes.model import model_of
+lazy from gong.checker.models.instances import instance_of
+lazy from gong.checker.support.spelling import closest
+lazy from gong.checker.support.user_code import described, module_from_file, place_in_user_code
+lazy from gong.methods import operations_of, public_methods
 
 BUILT_IN_NAMES: Final = tuple(BUILT_IN)
 
@@ -119,8 +120,6 @@ def _instance(found: Any) -> Model:  # noqa: ANN401 - whatever the user named
             raise ModelError(f"{found.__name__} lacks the method {missing}")
         found = found()
     elif isinstance(found, type):
-        from gong.checker.models.classes.model import model_of  # noqa: PLC0415 - slow to import
-
         found = model_of(found)
     if not isinstance(found, Model):
         raise ModelError(f"expected a gong.Model, found {found!r}; name a class or a model")

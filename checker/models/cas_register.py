@@ -7,10 +7,10 @@ A cas that returned false (a mismatch) also took effect, as an observation that 
 from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.register import Register
-from gong.checker.values import show, token
+lazy from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
+lazy from gong.checker.values import show, token
 
 
 def cas_step(state: State, action: Action) -> State:

@@ -9,10 +9,10 @@ from collections import deque
 from collections.abc import Hashable
 from typing import ClassVar
 
-from gong.checker.errors import ModelError
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Running, State
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show, token, value_of
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.values import Value, show, token, value_of
 
 
 class _RunningCollection(Running):

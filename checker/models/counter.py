@@ -7,14 +7,14 @@ from typing import ClassVar, Final, Self
 from msgspec import structs
 
 from gong.checker.answers import Answer, Answers, is_number
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State, copy_with
 from gong.checker.models.built_in import BUILT_IN, SUMS, has_record
-from gong.checker.models.float_sum import FloatSum
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State, copy_with
+lazy from gong.checker.models.float_sum import FloatSum
+lazy from gong.checker.values import Value, show
+lazy from gong.history import Operation, Outcome
 
 _DIGITS: Final = 12
 """Significant digits that count when a counter of integers is read as a float."""

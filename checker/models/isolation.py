@@ -11,7 +11,7 @@ from enum import IntEnum, StrEnum
 from functools import cache
 from typing import Final, NamedTuple
 
-from gong.checker.errors import UnsupportedError
+lazy from gong.checker.errors import UnsupportedError
 
 
 class BaseLevel(StrEnum):

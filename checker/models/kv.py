@@ -10,7 +10,9 @@ from typing import ClassVar, Final
 from gong.checker.answers import Answer, Answers
 from gong.checker.model import ANYWHERE, CAUSAL, ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.models.cas_register import (
+from gong.checker.models.starting import BaseModel
+from gong.history.operation import READS
+lazy from gong.checker.models.cas_register import (
     cas_not_in,
     cas_only_in,
     cas_problem,
@@ -18,11 +20,9 @@ from gong.checker.models.cas_register import (
     describe_cas,
     is_cas_observer,
 )
-from gong.checker.models.names import OVERWRITES
-from gong.checker.models.starting import BaseModel
-from gong.checker.values import show, token
-from gong.history import Operation
-from gong.history.operation import READS
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.values import show, token
+lazy from gong.history import Operation
 
 _DELETE: Final = "delete"
 """The argument that marks a get as a converted delete."""

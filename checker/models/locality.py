@@ -4,21 +4,18 @@ The provers, the shrinker and the verifier ask here, and so are the same for bot
 `watching.locality` reads the methods of a class, and `source.keys` and `source.fields` read the trace of a `step`.
 """
 
-# ruff: noqa: PLC0415 - most checks of a class need no tracer
-
 from collections.abc import Iterable
 from functools import cached_property
-from typing import TYPE_CHECKING
 
-from gong.checker.model import Action, Model, State, defines
-from gong.checker.models.classes.model import ClassModel
-from gong.checker.models.watching import locality
-from gong.checker.models.watching.locality import Key as Key  # noqa: PLC0414 - a re-export
-from gong.checker.support.rewriting import is_users
-
-if TYPE_CHECKING:
-    from gong.checker.models.source.families import Families
-    from gong.checker.models.source.fields import Fields
+lazy from gong.checker.model import Action, Model, State, defines
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.source.families import Families
+lazy from gong.checker.models.source.fields import Fields
+lazy from gong.checker.models.source.keys import keys_of
+lazy from gong.checker.models.source.tracing import UntraceableError
+lazy from gong.checker.models.watching import locality
+lazy from gong.checker.models.watching.locality import Key as Key  # noqa: PLC0414 - a re-export
+lazy from gong.checker.support.rewriting import is_users
 
 
 def has_source(model: Model) -> bool:
@@ -40,9 +37,6 @@ class Locality:
     def _families(self) -> Families | None:
         if type(self._model) is ClassModel or not self._actions:
             return None
-        from gong.checker.models.source.families import Families
-        from gong.checker.models.source.tracing import UntraceableError
-
         try:
             return Families(self._model, self._actions)
         except UntraceableError:
@@ -50,8 +44,6 @@ class Locality:
 
     @cached_property
     def _fields(self) -> Fields:
-        from gong.checker.models.source.fields import Fields
-
         assert self._families is not None
         return Fields(self._families, self._model.initial)
 
@@ -76,8 +68,6 @@ class Locality:
         )
         if not is_collection or self._families is None:
             return None
-        from gong.checker.models.source.keys import keys_of
-
         return keys_of(self._families, initial, self._actions)
 
     @property

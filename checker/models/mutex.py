@@ -11,12 +11,12 @@ from typing import ClassVar, Final
 from msgspec import structs
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.errors import ModelError
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
+lazy from gong.checker.values import Value, show
+lazy from gong.history import Operation
 
 FREE: Final = "free"
 HELD: Final = "held"

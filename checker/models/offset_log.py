@@ -3,12 +3,12 @@
 from collections.abc import Hashable, Sequence
 from typing import ClassVar, Final
 
-from gong.checker.errors import ModelError
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Running, State
-from gong.checker.models.append_list import tokens_of
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show, token, value_of
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.models.append_list import tokens_of
+lazy from gong.checker.values import Value, show, token, value_of
 
 
 @has_record(BUILT_IN["offset-log"])

@@ -12,8 +12,8 @@ from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
-from gong.checker.values import Value, token
-from gong.history import Operation
+lazy from gong.checker.values import Value, token
+lazy from gong.history import Operation
 
 PREDICATE_EXAMPLES: Final = (
     'true, ["range", LOW, HIGH], ["=", VALUE], ["<", NUMBER], ["<=", NUMBER], [">", NUMBER], '

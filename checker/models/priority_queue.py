@@ -13,11 +13,11 @@ from collections.abc import Hashable
 from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers, is_number
-from gong.checker.errors import ModelError
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Running, State
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.collection import Collection
-from gong.checker.values import Token, Value, show, token
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Running, State
+lazy from gong.checker.values import Token, Value, show, token
 
 Rank = tuple[float, bool]
 """The priority, and whether the item is a bare number. A greater rank is removed earlier."""

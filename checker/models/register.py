@@ -6,7 +6,7 @@ from gong.checker.answers import Answer, Answers
 from gong.checker.model import ANYWHERE, CAUSAL, ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import show, token
+lazy from gong.checker.values import show, token
 
 
 @has_record(BUILT_IN["register"])

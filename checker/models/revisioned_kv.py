@@ -3,11 +3,11 @@
 from collections.abc import Hashable
 from typing import Final
 
-from gong.checker.model import Action
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.versioned_store import VersionedStore
-from gong.checker.values import show
-from gong.history import Operation
+lazy from gong.checker.model import Action
+lazy from gong.checker.values import show
+lazy from gong.history import Operation
 
 
 @has_record(BUILT_IN["revisioned-kv"])

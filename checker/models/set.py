@@ -13,13 +13,13 @@ from typing import ClassVar, Final
 from msgspec import structs
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Running, State, copy_with
 from gong.checker.models.built_in import BUILT_IN, SILENT_SET, has_record, is_built_in
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show, token, value_of
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import Value, show, token, value_of
+lazy from gong.history import Operation, Outcome
 
 
 class _RunningSet(Running):

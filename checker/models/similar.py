@@ -9,16 +9,16 @@ from typing import ClassVar
 from msgspec import structs
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.errors import ModelError
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
 from gong.checker.models.collection import Collection
 from gong.checker.models.fifo_queue import FifoQueue
 from gong.checker.models.kv import MODEL as KV, KeyValue
 from gong.checker.models.names import INSERTS, REMOVALS
 from gong.checker.models.priority_queue import PriorityQueue
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
+lazy from gong.checker.values import Value, show
+lazy from gong.history import Operation
 
 
 class _WithAnyNames(Collection):

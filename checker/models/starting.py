@@ -3,9 +3,9 @@
 from collections.abc import Callable
 
 from gong.checker.model import Action, Model, Restarted, State, copy_with
-from gong.checker.models.built_in import is_built_in
-from gong.checker.values import Value, token
-from gong.history import Operation
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.values import Value, token
+lazy from gong.history import Operation
 
 
 class BaseModel(Model):

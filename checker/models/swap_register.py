@@ -8,12 +8,12 @@ that the engines for registers check it.
 from collections.abc import Iterable
 from typing import ClassVar, Final
 
-from gong.checker.model import Action, Model
 from gong.checker.models.built_in import BUILT_IN, has_record, is_built_in
 from gong.checker.models.kv import KeyValue
 from gong.checker.models.swaps import SWAPS, as_register_operation
-from gong.checker.values import value_of
-from gong.history import Operation
+lazy from gong.checker.model import Action, Model
+lazy from gong.checker.values import value_of
+lazy from gong.history import Operation
 
 
 @has_record(BUILT_IN["swap-register"])

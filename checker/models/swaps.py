@@ -4,8 +4,8 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from gong.checker.values import Value
-from gong.history import Operation, Outcome
+lazy from gong.checker.values import Value
+lazy from gong.history import Operation, Outcome
 
 SWAPS: Final = ("put", "swap")
 

@@ -11,7 +11,7 @@ from importlib.machinery import PathFinder
 from importlib.util import find_spec
 from pathlib import Path
 
-from gong.user_directories import state_directory
+lazy from gong.user_directories import state_directory
 
 
 def names_user_code(model: str) -> bool:

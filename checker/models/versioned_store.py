@@ -13,11 +13,11 @@ from typing import ClassVar, NamedTuple
 
 from msgspec import Struct
 
-from gong.checker.errors import ModelError
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Running, State
 from gong.checker.models.starting import BaseModel
-from gong.checker.values import Value, show, token, value_of
 from gong.history.operation import READS
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.values import Value, show, token, value_of
 
 
 class _Entry(Struct, frozen=True, gc=False):

@@ -4,11 +4,11 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.guarantees.rows import Row
-from gong.checker.guarantees.tally import Line, Tally
-from gong.checker.mvcc.records import DELETES, OPEN_END, Change, Key, Write
-from gong.checker.values import Value, show
-from gong.history import Operation
+lazy from gong.checker.guarantees.rows import Row
+lazy from gong.checker.guarantees.tally import Line, Tally
+lazy from gong.checker.mvcc.records import DELETES, OPEN_END, Change, Key, Write
+lazy from gong.checker.values import Value, show
+lazy from gong.history import Operation
 
 INCONSISTENT_SNAPSHOT: Final = "inconsistent snapshot"
 MALFORMED_RANGE: Final = "malformed range"

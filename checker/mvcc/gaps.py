@@ -4,10 +4,10 @@ Each of them needs a write with unknown outcome. Counting those writes is often 
 store skipped one. Otherwise `guesses` looks for writes that no result contradicts.
 """
 
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
-from gong.checker.mvcc.records import Records
-from gong.checker.mvcc.writers import Writers
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.mvcc.records import Records
+lazy from gong.checker.mvcc.writers import Writers
 
 
 def unseen_revisions(records: Records, writers: Writers, tally: Tally) -> list[int]:

@@ -19,10 +19,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import check_limits
-from gong.checker.mvcc.replay import Mismatch, Repair, Replay
-from gong.checker.mvcc.writers import WriteClass, Writers
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import check_limits
+lazy from gong.checker.mvcc.replay import Mismatch, Repair, Replay
+lazy from gong.checker.mvcc.writers import WriteClass, Writers
 
 _STEPS_MIN: Final = 300_000
 _STEPS_PER_STOP: Final = 10

@@ -8,8 +8,16 @@ just before whatever the watch delivers next.
 from collections.abc import Sequence
 from itertools import chain
 
-from gong.checker.limits import watched
-from gong.checker.mvcc.records import Batch, Change, Key, Records, Snapshot, WatchRecord, of_key
+lazy from gong.checker.limits import watched
+lazy from gong.checker.mvcc.records import (
+    Batch,
+    Change,
+    Key,
+    Records,
+    Snapshot,
+    WatchRecord,
+    of_key,
+)
 
 
 def separate_initial_events(records: Records, watches: Sequence[WatchRecord]) -> None:

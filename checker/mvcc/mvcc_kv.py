@@ -18,31 +18,31 @@ write at every revision after the first one that it returned, and each write mus
 from functools import partial
 from typing import ClassVar, Final
 
-from gong.checker.errors import OperationError
-from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.rows import Row, RowStream
-from gong.checker.guarantees.tally import Tally
-from gong.checker.input.scope import why_untested
-from gong.checker.limits import watched
-from gong.checker.linearizability.search import REFERENCE
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.mvcc.findings import MvccFinding, line
-from gong.checker.mvcc.gaps import unseen_revisions
-from gong.checker.mvcc.guesses import LogSearch
-from gong.checker.mvcc.initial_events import separate_initial_events
-from gong.checker.mvcc.native import prove_natively
-from gong.checker.mvcc.real_time import RevisionFrontier, check_real_time
-from gong.checker.mvcc.records import Records
-from gong.checker.mvcc.replay import Replay
-from gong.checker.mvcc.streams import segments_of
-from gong.checker.mvcc.summary import Coverage, coverage_of, summarize
-from gong.checker.mvcc.unlocated import skipped_puts
-from gong.checker.mvcc.writers import Writers
-from gong.checker.values import Value
-from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.findings import Kind
-from gong.history import History, HistoryError
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.rows import Row, RowStream
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.input.scope import why_untested
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search import REFERENCE
+lazy from gong.checker.mvcc.findings import MvccFinding, line
+lazy from gong.checker.mvcc.gaps import unseen_revisions
+lazy from gong.checker.mvcc.guesses import LogSearch
+lazy from gong.checker.mvcc.initial_events import separate_initial_events
+lazy from gong.checker.mvcc.native import prove_natively
+lazy from gong.checker.mvcc.real_time import RevisionFrontier, check_real_time
+lazy from gong.checker.mvcc.records import Records
+lazy from gong.checker.mvcc.replay import Replay
+lazy from gong.checker.mvcc.streams import segments_of
+lazy from gong.checker.mvcc.summary import Coverage, coverage_of, summarize
+lazy from gong.checker.mvcc.unlocated import skipped_puts
+lazy from gong.checker.mvcc.writers import Writers
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import Invalid, Undecided, Valid
+lazy from gong.findings import Kind
+lazy from gong.history import History, HistoryError
 
 _STRICT: Final = "strict-serializable"
 _GAPLESS: Final = "gapless-strict-serializable"

@@ -8,13 +8,13 @@ from collections.abc import Callable
 
 import msgspec
 
-from gong.checker.guarantees.rows import Row, RowStream
-from gong.checker.limits import Watch
-from gong.checker.linearizability.columnar.operations import NativeHistory
-from gong.checker.model import Model
-from gong.checker.mvcc.summary import Coverage
-from gong.checker.support.native_part import native_part
-from gong.checker.values import Value
+lazy from gong.checker.guarantees.rows import Row, RowStream
+lazy from gong.checker.limits import Watch
+lazy from gong.checker.linearizability.columnar.operations import NativeHistory
+lazy from gong.checker.model import Model
+lazy from gong.checker.mvcc.summary import Coverage
+lazy from gong.checker.support.native_part import native_part
+lazy from gong.checker.values import Value
 
 
 def prove_natively(

@@ -10,20 +10,20 @@ from operator import itemgetter
 from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.errors import ModelError, OperationError
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, copy_with
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.models.kv import KeyValue
-from gong.checker.models.names import OVERWRITES
 from gong.checker.models.starting import BaseModel
-from gong.checker.mvcc.findings import describe_keys
-from gong.checker.mvcc.records import OPEN_END, Key
-from gong.checker.values import Value, show, token
-from gong.history import Operation, Outcome
-from gong.history.operation import READS
+lazy from gong.checker.errors import ModelError, OperationError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, copy_with
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.mvcc.findings import describe_keys
+lazy from gong.checker.mvcc.records import OPEN_END, Key
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.operation import READS
 
-_Rows = tuple[tuple[Key, Hashable], ...]
+type _Rows = tuple[tuple[Key, Hashable], ...]
 """The keys that exist, in order, each with the token of its value."""
 
 _ONE_KEY: Final = KeyValue()
@@ -31,7 +31,7 @@ _KEY: Final = itemgetter(0)
 _MEMBERS: Final = {"range": ("start", "end", "limit"), "delete-range": ("start", "end")}
 """The operations on a range, and the members of their argument."""
 
-_Bound = tuple[int, Key]
+type _Bound = tuple[int, Key]
 """A key or an open bound, in a form that sorts even if the history mixes integers and strings."""
 _LOWEST: Final = (0, 0)
 _HIGHEST: Final = (3, 0)

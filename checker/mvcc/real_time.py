@@ -9,12 +9,12 @@ from collections.abc import Iterable
 from itertools import accumulate
 from math import inf
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.guarantees.rows import Row
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
-from gong.checker.mvcc.findings import MvccFinding, line, line_of_write
-from gong.checker.mvcc.records import Records
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.rows import Row
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.mvcc.findings import MvccFinding, line, line_of_write
+lazy from gong.checker.mvcc.records import Records
 
 
 class RevisionFrontier:

@@ -8,12 +8,12 @@ from typing import Annotated, Any, Final, Literal, NamedTuple
 
 from msgspec import Meta, Struct, ValidationError, convert, defstruct, field
 
-from gong.checker.errors import OperationError
-from gong.checker.guarantees.rows import Row
-from gong.checker.guarantees.tally import refusal
-from gong.checker.limits import watched
-from gong.checker.values import Value, token
-from gong.history import Outcome
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.guarantees.rows import Row
+lazy from gong.checker.guarantees.tally import refusal
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import Value, token
+lazy from gong.history import Outcome
 
 Key = Any
 """A string or an integer. All keys of a history have the same type."""

@@ -13,16 +13,16 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.guarantees.tally import Line
-from gong.checker.limits import watched
-from gong.checker.mvcc import findings
-from gong.checker.mvcc.findings import MvccFinding, describe_change, line, line_of_write
-from gong.checker.mvcc.records import Change, Comparison, Key, Records, Snapshot, Write
-from gong.checker.mvcc.streams import Segment
-from gong.checker.mvcc.writers import Writers
-from gong.checker.values import show
-from gong.plurals import count_of
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.tally import Line
+lazy from gong.checker.limits import watched
+lazy from gong.checker.mvcc import findings
+lazy from gong.checker.mvcc.findings import MvccFinding, describe_change, line, line_of_write
+lazy from gong.checker.mvcc.records import Change, Comparison, Key, Records, Snapshot, Write
+lazy from gong.checker.mvcc.streams import Segment
+lazy from gong.checker.mvcc.writers import Writers
+lazy from gong.checker.values import show
+lazy from gong.plurals import count_of
 
 _REVISION: Final = itemgetter(2)
 

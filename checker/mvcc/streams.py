@@ -6,11 +6,11 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
-from gong.checker.mvcc import findings
-from gong.checker.mvcc.findings import MvccFinding, describe_change, line
-from gong.checker.mvcc.records import Change, Key, WatchRecord
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.mvcc import findings
+lazy from gong.checker.mvcc.findings import MvccFinding, describe_change, line
+lazy from gong.checker.mvcc.records import Change, Key, WatchRecord
 
 _IN_LOG_ORDER: Final = itemgetter(2, 0)
 

@@ -2,10 +2,10 @@
 
 from msgspec import Struct
 
-from gong.checker.guarantees.tally import Tally
-from gong.checker.mvcc.records import Records
-from gong.checker.mvcc.streams import Segment
-from gong.checker.mvcc.writers import Writers
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.mvcc.records import Records
+lazy from gong.checker.mvcc.streams import Segment
+lazy from gong.checker.mvcc.writers import Writers
 
 
 class Coverage(Struct, frozen=True, kw_only=True):

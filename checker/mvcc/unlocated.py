@@ -9,10 +9,10 @@ from collections.abc import Hashable, Iterator
 from itertools import chain
 
 from gong.checker.guarantees.rows import Row
-from gong.checker.limits import watched
-from gong.checker.mvcc.findings import MISSED_EVENT, MvccFinding, line
-from gong.checker.mvcc.records import Key, Records, WatchRecord
-from gong.checker.values import show
+lazy from gong.checker.limits import watched
+lazy from gong.checker.mvcc.findings import MISSED_EVENT, MvccFinding, line
+lazy from gong.checker.mvcc.records import Key, Records, WatchRecord
+lazy from gong.checker.values import show
 
 _Put = tuple[Row, Hashable]
 """A write, and the value that it gives the key in question."""

@@ -2,9 +2,9 @@
 
 from typing import ClassVar, Final
 
-from gong.checker.guarantees.tally import Tally
 from gong.checker.models.built_in import BUILT_IN, has_record
 from gong.checker.mvcc.mvcc_kv import MvccStore
+lazy from gong.checker.guarantees.tally import Tally
 
 
 @has_record(BUILT_IN["watch"])

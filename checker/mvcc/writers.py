@@ -7,10 +7,10 @@ from math import inf
 from operator import itemgetter
 from typing import Final
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.guarantees.tally import Line, Tally
-from gong.checker.limits import watched
-from gong.checker.mvcc.findings import (
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.tally import Line, Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.mvcc.findings import (
     DUPLICATE_REVISION,
     SKIPPED_REVISION,
     MvccFinding,
@@ -18,8 +18,8 @@ from gong.checker.mvcc.findings import (
     line,
     line_of_write,
 )
-from gong.checker.mvcc.real_time import RevisionFrontier
-from gong.checker.mvcc.records import Change, Key, Records, Write
+lazy from gong.checker.mvcc.real_time import RevisionFrontier
+lazy from gong.checker.mvcc.records import Change, Key, Records, Write
 
 _FIRST: Final = itemgetter(0)
 

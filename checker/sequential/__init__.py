@@ -6,11 +6,11 @@ objects must be checked together. Start with `chains`, which defines issue order
 `decide`, which runs the check.
 """
 
-from gong.checker.sequential.decide import (
+lazy from gong.checker.sequential.decide import (
     ENGINE as ENGINE,
     check as check,
     search_history as search_history,
 )
-from gong.checker.sequential.problem import Consistency as Consistency
-from gong.checker.sequential.stamps import order_from_stamps as order_from_stamps
-from gong.checker.sequential.witness import validate_order as validate_order
+lazy from gong.checker.sequential.problem import Consistency as Consistency
+lazy from gong.checker.sequential.stamps import order_from_stamps as order_from_stamps
+lazy from gong.checker.sequential.witness import validate_order as validate_order

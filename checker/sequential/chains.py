@@ -17,9 +17,9 @@ from itertools import groupby
 
 from msgspec import Struct
 
-from gong.checker.limits import watched
-from gong.checker.values import show, token
-from gong.history import Operation
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import show, token
+lazy from gong.history import Operation
 
 
 class Chain(Struct, frozen=True):

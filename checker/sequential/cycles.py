@@ -10,17 +10,17 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.explain.findings import Constraint, Cycle, EdgeKind, NoSource
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.search.lowering import NO_STATE, missed_by
-from gong.checker.sequential.dead_ends import (
+lazy from gong.checker.explain.findings import Constraint, Cycle, EdgeKind, NoSource
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.search.lowering import NO_STATE, missed_by
+lazy from gong.checker.sequential.dead_ends import (
     explain_longest_prefix,
     mention,
     refuted,
     stuck_looking_ahead,
 )
-from gong.checker.sequential.native import PrecedenceEdge, SequentialResult
-from gong.checker.sequential.problem import Consistency, SequentialProblem
+lazy from gong.checker.sequential.native import PrecedenceEdge, SequentialResult
+lazy from gong.checker.sequential.problem import Consistency, SequentialProblem
 
 _SHOWN_MAX: Final = 8
 """The maximum number of edges of a cycle to report."""

@@ -12,9 +12,9 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.explain.diagnosis import diagnose
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.diagnosis import diagnose
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import (
     Finding,
     LongestPrefix,
     Mention,
@@ -22,13 +22,13 @@ from gong.checker.explain.findings import (
     OverwritesNeededValue,
     SuffixRuleBroken,
 )
-from gong.checker.explain.wording import explanation_of
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.model import Action, Model
-from gong.checker.sequential.problem import Consistency, FailedPredecessor, SequentialProblem
-from gong.checker.sequential.search import DeadEnd, SequentialSearch
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.model import Action, Model
+lazy from gong.checker.sequential.problem import Consistency, FailedPredecessor, SequentialProblem
+lazy from gong.checker.sequential.search import DeadEnd, SequentialSearch
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 _SHOWN_MAX: Final = 8
 """The maximum number of candidate next operations to list."""

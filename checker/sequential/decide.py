@@ -23,41 +23,41 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.explain.wording import name_issued
-from gong.checker.limits import LimitReached, check_limits, limited, watched
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.search import REFERENCE
-from gong.checker.linearizability.search.general import OutOfBudget
-from gong.checker.linearizability.search.partition import effort, partition
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.model import Model
-from gong.checker.sequential.chains import Chain, chains
-from gong.checker.sequential.cycles import explain_answer, first_waiting, with_cycle
-from gong.checker.sequential.dead_ends import (
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.explain.wording import name_issued
+lazy from gong.checker.limits import LimitReached, check_limits, limited, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.search import REFERENCE
+lazy from gong.checker.linearizability.search.general import OutOfBudget
+lazy from gong.checker.linearizability.search.partition import effort, partition
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.model import Model
+lazy from gong.checker.sequential.chains import Chain, chains
+lazy from gong.checker.sequential.cycles import explain_answer, first_waiting, with_cycle
+lazy from gong.checker.sequential.dead_ends import (
     explain,
     explain_failed_predecessor,
     mention,
     with_diagnosis,
 )
-from gong.checker.sequential.native import (
+lazy from gong.checker.sequential.native import (
     SequentialResult,
     SequentialStopped,
     lower_problem,
     native_orders,
     run,
 )
-from gong.checker.sequential.problem import (
+lazy from gong.checker.sequential.problem import (
     Consistency,
     SequentialProblem,
     failed_predecessor,
     prepare,
 )
-from gong.checker.sequential.search import DeadEnd, SequentialSearch
-from gong.checker.sequential.tails import without_unseen_tails
-from gong.checker.sequential.witness import validate_order
-from gong.checker.support.progress import showing_suspicions
-from gong.checker.verdict import (
+lazy from gong.checker.sequential.search import DeadEnd, SequentialSearch
+lazy from gong.checker.sequential.tails import without_unseen_tails
+lazy from gong.checker.sequential.witness import validate_order
+lazy from gong.checker.support.progress import showing_suspicions
+lazy from gong.checker.verdict import (
     Linearizable,
     NotLinearizable,
     Statistics,
@@ -65,8 +65,8 @@ from gong.checker.verdict import (
     Verdict,
     Witness,
 )
-from gong.findings import Kind
-from gong.history import Operation, Outcome
+lazy from gong.findings import Kind
+lazy from gong.history import Operation, Outcome
 
 ENGINE: Final = "positions"
 """The engine label in the verdict's statistics."""

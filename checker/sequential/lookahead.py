@@ -10,14 +10,14 @@ be completed.
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from gong.checker.model import UNKNOWN, Action, Model, State
 from gong.checker.models.cas_register import CasRegister
 from gong.checker.models.kv import KeyValue
-from gong.checker.models.names import OVERWRITES
 from gong.checker.models.register import Register
-from gong.checker.sequential.problem import SequentialProblem
-from gong.checker.values import token
-from gong.history.operation import READS
+lazy from gong.checker.model import UNKNOWN, Action, Model, State
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.sequential.problem import SequentialProblem
+lazy from gong.checker.values import token
+lazy from gong.history.operation import READS
 
 _REGISTERS: Final = (Register, CasRegister, KeyValue)
 

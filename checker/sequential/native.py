@@ -10,13 +10,13 @@ from typing import Final, Literal, Protocol
 
 from msgspec import Struct
 
-from gong.checker.budget import Meter, resident_mb
-from gong.checker.limits import LimitReached, Watch, limited, watched
-from gong.checker.linearizability.search.lowering import lower, missed_by
-from gong.checker.linearizability.search.table import IMPOSSIBLE
-from gong.checker.model import UNKNOWN
-from gong.checker.sequential.problem import NEVER, Consistency, SequentialProblem
-from gong.checker.support.native_part import native_part, unexpected_status
+lazy from gong.checker.budget import Meter, resident_mb
+lazy from gong.checker.limits import LimitReached, Watch, limited, watched
+lazy from gong.checker.linearizability.search.lowering import lower, missed_by
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE
+lazy from gong.checker.model import UNKNOWN
+lazy from gong.checker.sequential.problem import NEVER, Consistency, SequentialProblem
+lazy from gong.checker.support.native_part import native_part, unexpected_status
 
 NOWHERE: Final = (1 << 32) - 1
 """Marks an absent number. It equals `NONE` in native/sequential/problem.hpp."""

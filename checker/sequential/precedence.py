@@ -5,7 +5,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from itertools import pairwise
 from typing import Final
 
-from gong.checker.limits import check_limits
+lazy from gong.checker.limits import check_limits
 
 _BETWEEN_LOOKS: Final = 4096
 """The number of nodes sorted between two checks of the limits, which takes milliseconds."""

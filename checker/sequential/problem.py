@@ -30,15 +30,15 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.prepare import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.prepare import (
     Problem as Part,
     prepare as prepare_part,
 )
-from gong.checker.linearizability.search.table import TransitionTable
-from gong.checker.model import Model
-from gong.checker.sequential.chains import Chain
-from gong.history import Operation, Outcome
+lazy from gong.checker.linearizability.search.table import TransitionTable
+lazy from gong.checker.model import Model
+lazy from gong.checker.sequential.chains import Chain
+lazy from gong.history import Operation, Outcome
 
 NEVER: Final = 1 << 62
 """A rank that comes after all others."""

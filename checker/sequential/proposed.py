@@ -10,16 +10,16 @@ because its producer may be wrong.
 from collections.abc import Sequence
 from typing import Final
 
-from gong.checker.errors import ModelError, OperationError
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.prepare import validate_against_model
-from gong.checker.linearizability.witness import validate_order
-from gong.checker.model import Model
-from gong.checker.sequential import witness
-from gong.checker.sequential.problem import Consistency
-from gong.checker.sequential.stamps import order_from_stamps
-from gong.checker.verdict import Linearizable, Statistics, Witness
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError, OperationError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.prepare import validate_against_model
+lazy from gong.checker.linearizability.witness import validate_order
+lazy from gong.checker.model import Model
+lazy from gong.checker.sequential import witness
+lazy from gong.checker.sequential.problem import Consistency
+lazy from gong.checker.sequential.stamps import order_from_stamps
+lazy from gong.checker.verdict import Linearizable, Statistics, Witness
+lazy from gong.history import Operation, Outcome
 
 ENGINE: Final = "proposed"
 """The engine name that the verdict's statistics report."""

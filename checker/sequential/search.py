@@ -32,11 +32,16 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import STEP_WORK, LimitReached, current_meter
-from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped
-from gong.checker.sequential.lookahead import Lookahead
-from gong.checker.sequential.problem import NEVER, Consistency, OptionalOperation, SequentialProblem
-from gong.checker.sequential.store import CombinedStates
+lazy from gong.checker.limits import STEP_WORK, LimitReached, current_meter
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped
+lazy from gong.checker.sequential.lookahead import Lookahead
+lazy from gong.checker.sequential.problem import (
+    NEVER,
+    Consistency,
+    OptionalOperation,
+    SequentialProblem,
+)
+lazy from gong.checker.sequential.store import CombinedStates
 
 _POLL_EVERY: Final = 256
 """The number of moves between two checks of the budget: about 5 ms with many issuers."""

@@ -18,13 +18,17 @@ with unknown outcome has a linear budget too, and no order is claimed if that do
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.sequential.chains import Chain, chains
-from gong.checker.sequential.precedence import PrecedenceGraph
-from gong.checker.sequential.problem import Consistency
-from gong.checker.sequential.unknown_outcomes import Placement, place_observed, place_unobserved
-from gong.history import Operation, Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.sequential.chains import Chain, chains
+lazy from gong.checker.sequential.precedence import PrecedenceGraph
+lazy from gong.checker.sequential.problem import Consistency
+lazy from gong.checker.sequential.unknown_outcomes import (
+    Placement,
+    place_observed,
+    place_unobserved,
+)
+lazy from gong.history import Operation, Outcome
 
 
 class _Tail(NamedTuple):

@@ -12,10 +12,10 @@ any result. Each removed operation can halve the search space.
 
 from collections.abc import Hashable, Iterable, Iterator
 
-from gong.checker.limits import watched
-from gong.checker.sequential.chains import chains
-from gong.checker.values import Value, token
-from gong.history import Operation, Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.sequential.chains import chains
+lazy from gong.checker.values import Value, token
+lazy from gong.history import Operation, Outcome
 
 
 def without_unseen_tails(operations: list[Operation]) -> list[Operation]:

@@ -24,10 +24,10 @@ from itertools import accumulate
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, watched
-from gong.checker.model import ILLEGAL, Model, State
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import LimitReached, watched
+lazy from gong.checker.model import ILLEGAL, Model, State
+lazy from gong.history import Operation
 
 _LOOK_AHEAD: Final = 16
 """The number of following steps by which candidates are compared: a few writes and their reads."""

@@ -14,12 +14,12 @@ A sequence of operations is a valid order if:
 
 from collections.abc import Hashable, Iterable, Sequence
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, watched
-from gong.checker.model import Model, Running
-from gong.checker.sequential.chains import order_ties
-from gong.checker.sequential.problem import Consistency
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import LimitReached, watched
+lazy from gong.checker.model import Model, Running
+lazy from gong.checker.sequential.chains import order_ties
+lazy from gong.checker.sequential.problem import Consistency
+lazy from gong.history import Operation, Outcome
 
 
 def validate_order(

@@ -1,32 +1,34 @@
 """What the stages of a check pass on, and the first stage, which validates the input."""
 
-# ruff: noqa: PLC0415 - see `gong.checker.stages`
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
+lazy from concurrent.futures import Executor
 
 from msgspec import Struct
 
 from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions
-from gong.checker.budget import Meter
-from gong.checker.errors import OperationError
-from gong.checker.input.arguments import validate_operations
-from gong.checker.input.scope import client_history, place_of_incomparable, why_nothing_to_check
-from gong.checker.input.unkeyed import ObjectNames
-from gong.checker.limits import LimitReached, is_over, limited, watched
-from gong.checker.linearizability.engine import HistoryRefuted, Task
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.values import IncomparableError
 from gong.checker.verdict import NotLinearizable, Statistics, Undecided, Verdict
-from gong.findings import Kind
 from gong.history import History, Operation
-from gong.history.files.columnar import columns_of
-from gong.history.ranks import with_distinct_ranks
-
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.arguments import validate_operations
+lazy from gong.checker.input.model_mistakes import reject_mistakes
+lazy from gong.checker.input.scope import (
+    client_history,
+    place_of_incomparable,
+    why_nothing_to_check,
+)
+lazy from gong.checker.input.unkeyed import ObjectNames
+lazy from gong.checker.limits import LimitReached, is_over, limited, watched
+lazy from gong.checker.linearizability.engine import HistoryRefuted, Task
+lazy from gong.checker.linearizability.facts.decide import reject_missing_facts
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.values import IncomparableError
+lazy from gong.findings import Kind
+lazy from gong.history.files.columnar import columns_of
+lazy from gong.history.ranks import with_distinct_ranks
 
 
 class HasOperations(Protocol):
@@ -124,12 +126,8 @@ def validate(case: Case) -> Case:
     """Give the case its valid history, without the operations of processes that are not clients."""
     valid = case.names.history = client_history(well_formed(case), case.model, case.names)
     if case.is_distrusted:
-        from gong.checker.input.model_mistakes import reject_mistakes
-
         reject_mistakes(listed(valid), case.model)
     if case.options.assumptions and why_nothing_to_check(valid) is None:
-        from gong.checker.linearizability.facts.decide import reject_missing_facts
-
         reject_missing_facts(listed(valid), case.options.assumptions, history=case.given)
     return case
 

@@ -1,7 +1,5 @@
 """The third stage of a check: shrink a violation to a core, which the verifier confirms for a user's model."""
 
-# ruff: noqa: PLC0415 - see `gong.checker.stages`
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -10,17 +8,26 @@ from time import perf_counter
 
 from msgspec import structs
 
-from gong.checker.budget import Meter
-from gong.checker.errors import VariantError
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.linearizability.engine import HistoryRefuted, Task
-from gong.checker.linearizability.shrink.explaining import current_explaining
-from gong.checker.model import defines
-from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
-from gong.checker.support.shrink_steps import Rule
-from gong.checker.verdict import NotLinearizable, Undecided, Verdict
-from gong.history import Operation
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import VariantError
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability import confirmation
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.linearizability.engine import HistoryRefuted, Task
+lazy from gong.checker.linearizability.excerpts.later_results import with_later_results
+lazy from gong.checker.linearizability.excerpts.latest_write import with_latest_write
+lazy from gong.checker.linearizability.shrink.cut_down import (
+    complete_steps,
+    cut_at_culprit,
+    cut_down_within,
+)
+lazy from gong.checker.linearizability.shrink.explaining import current_explaining
+lazy from gong.checker.model import defines
+lazy from gong.checker.models.locality import has_source
+lazy from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
+lazy from gong.checker.support.shrink_steps import Rule
+lazy from gong.checker.verdict import NotLinearizable, Undecided, Verdict
+lazy from gong.history import Operation
 
 
 def confirm(case: Case, decision: Decision) -> tuple[Verdict, Unshrunk | None]:
@@ -65,8 +72,6 @@ def verified(case: Case, verdict: Verdict, unshrunk: Unshrunk | None, meter: Met
     """Question a violation of linearizability, for a model that gong has no tests of."""
     if not isinstance(verdict, NotLinearizable):
         return verdict
-    from gong.checker.linearizability import confirmation
-
     found = None if unshrunk is None else unshrunk.found.counterexample
     return confirmation.confirmed(verdict, found, listed(case.history), case.model, meter)
 
@@ -79,10 +84,6 @@ def shrink(decision: Decision, options: Options) -> Verdict:
     verdict = decision.verdict
     if not (options.shrink or (excerpt is not None and excerpt.shrink_now)):
         return verdict
-    from gong.checker.linearizability.excerpts.later_results import with_later_results
-    from gong.checker.linearizability.excerpts.latest_write import with_latest_write
-    from gong.checker.linearizability.shrink.cut_down import complete_steps, cut_down_within
-
     meter, model, started = task.meter, task.model, perf_counter()
     if excerpt is not None:
         verdict = cut_down_within(meter, excerpt.operations, verdict, model, excerpt.steps)
@@ -98,9 +99,6 @@ def shrink(decision: Decision, options: Options) -> Verdict:
 
 def _with_first_core(decision: Unshrunk, options: Options) -> NotLinearizable | None:
     """Return the verdict with a core that takes no search, or None if shrinking is the quicker way to one."""
-    from gong.checker.linearizability.shrink.cut_down import cut_at_culprit
-    from gong.checker.models.locality import has_source
-
     task, verdict = decision.task, decision.verdict
     found = verdict.counterexample
     if found.core:

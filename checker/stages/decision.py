@@ -1,6 +1,5 @@
 """The second stage of a check: find an order or a violation."""
 
-# ruff: noqa: PLC0415 - see `gong.checker.stages`
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -8,19 +7,24 @@ from functools import partial
 
 from msgspec import structs
 
-from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions, carried_deadline_s
-from gong.checker.budget import Budget, Meter
-from gong.checker.errors import OperationError, VariantError
-from gong.checker.explain.hard_keys import HardKey, Suspicion
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.scope import place_of_incomparable, why_nothing_to_check
-from gong.checker.input.suspect_answers import reject_ambiguous_results
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability import lazy_engines, plan
-from gong.checker.linearizability.engine import Task
-from gong.checker.model import CAUSAL, Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.stages.case import (
+lazy from gong.checker import sequential
+lazy from gong.checker.assumptions import NO_ASSUMPTIONS, Assumptions, carried_deadline_s
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.causal.decide import check_causal
+lazy from gong.checker.errors import OperationError, VariantError
+lazy from gong.checker.explain.hard_keys import HardKey, Suspicion
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.guards import reject_false_violation
+lazy from gong.checker.input.scope import place_of_incomparable, why_nothing_to_check
+lazy from gong.checker.input.suspect_answers import reject_ambiguous_results
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability import lazy_engines, plan
+lazy from gong.checker.linearizability.engine import Task
+lazy from gong.checker.linearizability.facts.decide import guided, under_facts
+lazy from gong.checker.linearizability.search.prepare import validate_against_model
+lazy from gong.checker.model import CAUSAL, Model
+lazy from gong.checker.sequential.proposed import verified, verified_stamps
+lazy from gong.checker.stages.case import (
     Case,
     Decision,
     Options,
@@ -30,13 +34,13 @@ from gong.checker.stages.case import (
     validate,
     well_formed,
 )
-from gong.checker.stages.confirmation import shrink
-from gong.checker.stages.engines import new_task, run_plan
-from gong.checker.support.progress import preferring
-from gong.checker.values import IncomparableError
-from gong.checker.verdict import Invalid, Linearizable, Statistics, Undecided, Verdict
-from gong.findings import Kind
-from gong.history import History
+lazy from gong.checker.stages.confirmation import shrink
+lazy from gong.checker.stages.engines import new_task, run_plan
+lazy from gong.checker.support.progress import preferring
+lazy from gong.checker.values import IncomparableError
+lazy from gong.checker.verdict import Invalid, Linearizable, Statistics, Undecided, Verdict
+lazy from gong.findings import Kind
+lazy from gong.history import History
 
 
 def decide(case: Case) -> Decision:
@@ -64,8 +68,6 @@ def decide_guarantee(case: Case, model: GuaranteeModel) -> tuple[Verdict, ValidH
     except IncomparableError as why:
         raise OperationError(f"{place_of_incomparable(listed(valid))}: {why}") from why
     if isinstance(verdict, Invalid):
-        from gong.checker.input.guards import reject_false_violation
-
         reject_false_violation(valid, model, verdict.counterexample, case.meter.budget)
     return verdict, valid
 
@@ -90,8 +92,6 @@ def _without_engines(case: Case) -> Decision | None:
     """
     history, model, meter, options = case.history, case.model, case.meter, case.options
     if (reason := why_nothing_to_check(history)) is not None:
-        from gong.checker.linearizability.search.prepare import validate_against_model
-
         operations = listed(history)
         validate_against_model(operations, model)
         return Undecided(
@@ -112,14 +112,10 @@ def _without_engines(case: Case) -> Decision | None:
     if options.assumptions:
         return _under_facts(case)
     if options.consistency == CAUSAL:
-        from gong.checker.causal.decide import check_causal
-
         reject_ambiguous_results(history, model)
         linearize = partial(again, model, meter, consistency="linearizable", shrink=False)
         return check_causal(listed(history), model, options.engine, linearize)
     if options.proposed is not None:
-        from gong.checker.sequential.proposed import verified
-
         verdict = verified(listed(history), model, options.proposed, options.consistency)
         if verdict is not None:
             return verdict
@@ -130,9 +126,6 @@ def _without_engines(case: Case) -> Decision | None:
 
 def _check_process_order(case: Case) -> Verdict:
     """Check sequential consistency or multi-dispatch linearizability, in which keys are not independent."""
-    from gong.checker import sequential
-    from gong.checker.sequential.proposed import verified_stamps
-
     history, model, meter, options = case.history, case.model, case.meter, case.options
     reject_ambiguous_results(history, model)
     operations, consistency = listed(history), options.consistency
@@ -159,8 +152,6 @@ def _check_process_order(case: Case) -> Verdict:
 
 
 def _under_facts(case: Case) -> Decision:
-    from gong.checker.linearizability.facts.decide import under_facts
-
     history, model, meter, options = case.history, case.model, case.meter, case.options
     plain = structs.replace(
         options, assumptions=NO_ASSUMPTIONS, uses_hints=False, distrusts_model=False
@@ -191,8 +182,6 @@ def _hints(history: ValidHistory, options: Options) -> Assumptions:
 
 def _guided(task: Task, engines: Sequence[str], hints: Assumptions) -> Decision:
     """Run the plan, but try the order that the hints suggest before the keys are searched."""
-    from gong.checker.linearizability.facts.decide import guided
-
     if (decision := run_plan(task, engines)) is not None:
         return decision
     reject_ambiguous_results(task.history, task.model)
@@ -214,19 +203,3 @@ def _suspecting(hard: Sequence[HardKey], found: Suspicion, task: Task) -> tuple[
     if own is None:
         return tuple(hard)
     return tuple(replace(one, suspicion=found if one is own else None) for one in hard)
-
-
-def preload(model: Model, options: Options) -> None:
-    """Import what the check of this model may need."""
-    plan.preload(model)
-    from gong.checker.linearizability.excerpts import later_results  # noqa: F401
-    from gong.checker.linearizability.search import guided  # noqa: F401
-    from gong.checker.linearizability.shrink import cut_down  # noqa: F401
-
-    if not options.allows_columns:
-        from gong.checker.sequential import proposed  # noqa: F401
-    if not is_built_in(model):
-        from gong.checker.input import model_mistakes, outside  # noqa: F401
-        from gong.checker.linearizability import confirmation  # noqa: F401
-        from gong.checker.linearizability.user_models import searches  # noqa: F401
-        from gong.checker.models.source import fields, keys  # noqa: F401

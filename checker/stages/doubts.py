@@ -3,36 +3,39 @@
 Each function refuses the input, or adds a caveat to the verdict.
 """
 
-# ruff: noqa: PLC0415 - see `gong.checker.stages`
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 
-from gong.checker.budget import WORK_PER_S, Budget, Meter
-from gong.checker.errors import ModelError, VariantError
-from gong.checker.input.forwarded import with_forwarded
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.left_out import reject_if_explained
-from gong.checker.limits import LimitReached, limited
-from gong.checker.model import Model, defines
-from gong.checker.models.built_in import is_built_in
-from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
-from gong.checker.stages.decision import recheck
-from gong.checker.support.progress import note_violation
-from gong.checker.verdict import Invalid, NotLinearizable, Verdict
-from gong.findings import Finding
-from gong.history import History, Operation
-from gong.history.columns import OperationsView
-from gong.history.python_calls import UNRECORDED
+lazy from gong.checker.budget import WORK_PER_S, Budget, Meter
+lazy from gong.checker.errors import ModelError, VariantError
+lazy from gong.checker.input import guards, outside
+lazy from gong.checker.input.class_mistakes import doubt_of_class
+lazy from gong.checker.input.forwarded import with_forwarded
+lazy from gong.checker.input.ignored_fields import caveat
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.left_out import reject_if_explained
+lazy from gong.checker.input.mapped_calls import has_usual_operations, reject_unclear_calls
+lazy from gong.checker.input.recorded_calls import identities_in, questioned
+lazy from gong.checker.input.unrecorded_calls import unrecorded_calls
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.model import Model, defines
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
+lazy from gong.checker.stages.decision import recheck
+lazy from gong.checker.support.progress import note_violation
+lazy from gong.checker.verdict import Invalid, NotLinearizable, Verdict
+lazy from gong.findings import Finding
+lazy from gong.history import History, Operation
+lazy from gong.history.columns import OperationsView
+lazy from gong.history.python_calls import UNRECORDED
 
 
 def guarding(case: Case) -> AbstractContextManager[object]:
     """Return a block that refuses a class if its results have depended on state outside its objects."""
     if not case.is_distrusted:
         return nullcontext()
-    from gong.checker.input import outside
-
     return outside.guarding(case.model, lambda: listed(case.history))
 
 
@@ -41,8 +44,6 @@ def reject_false_violation(case: Case, decision: Decision) -> None:
     if not isinstance(decision, Unshrunk | NotLinearizable | Invalid):
         return
     note_violation(is_found=True)
-    from gong.checker.input import guards
-
     case.names.reject_violation()
     found = (decision.found if isinstance(decision, Unshrunk) else decision).counterexample
     if left_out := case.names.left_out:
@@ -61,8 +62,6 @@ def of_ignored_fields(case: Case, verdict: Verdict) -> Verdict:
         return verdict
     if history.extra_fields is None or defines(model, "partition") or verdict.assumptions:
         return verdict
-    from gong.checker.input.ignored_fields import caveat
-
     plain = Options(engine=options.engine, consistency=options.consistency, shrink=False)
     found = caveat(
         interpreted(history, model),
@@ -78,8 +77,6 @@ def of_class(case: Case, verdict: NotLinearizable) -> NotLinearizable:
     """Say so if the violation may rest on a mistake in a user's class. The time may be up by now."""
     if not case.is_distrusted:
         return verdict
-    from gong.checker.input.class_mistakes import doubt_of_class
-
     meter = Meter(Budget(memory_limit_mb=case.meter.budget.memory_limit_mb)).allowing(WORK_PER_S)
     with suppress(LimitReached, ModelError, VariantError), limited(meter):
         culprit = verdict.counterexample.operation
@@ -94,13 +91,9 @@ def of_recording(case: Case, verdict: Verdict) -> Verdict:
     if any(of_unrecorded_calls(case, verdict)):
         return with_forwarded(verdict, header)  # the doubt says more than the refusals below
     if isinstance(verdict, NotLinearizable | Invalid) and _may_be_mapped(case):
-        from gong.checker.input.mapped_calls import reject_unclear_calls
-
         found, guarantee = verdict.counterexample, case.options.consistency
         reject_unclear_calls(listed(case.history), found, case.model, guarantee)
     if case.is_distrusted:
-        from gong.checker.input.recorded_calls import identities_in, questioned
-
         if identities := identities_in(verdict, listed(case.history), header, case.model):
             verdict = identities.verdict(partial(_with_model, case))
         verdict = questioned(verdict, case.history, header, case.model)
@@ -112,8 +105,6 @@ def of_unrecorded_calls(case: Case, verdict: Verdict) -> Iterator[Finding]:
     if not isinstance(verdict, NotLinearizable | Invalid):
         return
     if UNRECORDED in (header := getattr(case.given, "header", {})):
-        from gong.checker.input.unrecorded_calls import unrecorded_calls
-
         found, guarantee = verdict.counterexample, case.options.consistency
         yield from unrecorded_calls(header, listed(case.history), found, case.model, guarantee)
 
@@ -121,8 +112,6 @@ def of_unrecorded_calls(case: Case, verdict: Verdict) -> Iterator[Finding]:
 def of_identities(case: Case, verdict: Verdict) -> Iterator[Finding]:
     """Yield the doubt about a pass of a class that has taken different objects for one."""
     if case.is_distrusted:
-        from gong.checker.input.recorded_calls import identities_in
-
         header = getattr(case.given, "header", {})
         identities = identities_in(verdict, listed(case.history), header, case.model)
         if identities and (doubt := identities.doubt(partial(_with_model, case))):
@@ -140,8 +129,6 @@ def _may_be_mapped(case: Case) -> bool:
     operations = history.operations if isinstance(history, History) else history
     if isinstance(operations, OperationsView) or not any(one.pycall for one in operations):
         return False
-    from gong.checker.input.mapped_calls import has_usual_operations
-
     return has_usual_operations(case.model)
 
 

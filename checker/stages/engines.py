@@ -10,12 +10,12 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.budget import Budget, Meter, is_resident_below
-from gong.checker.input.suspect_answers import reject_ambiguous_results
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability import lazy_engines, plan
-from gong.checker.linearizability.columnar.operations import columns_for
-from gong.checker.linearizability.engine import (
+lazy from gong.checker.budget import Budget, Meter, is_resident_below
+lazy from gong.checker.input.suspect_answers import reject_ambiguous_results
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability import lazy_engines, plan
+lazy from gong.checker.linearizability.columnar.operations import columns_for
+lazy from gong.checker.linearizability.engine import (
     Engine,
     HistoryAccepted,
     HistoryRefuted,
@@ -23,12 +23,12 @@ from gong.checker.linearizability.engine import (
     Result,
     Task,
 )
-from gong.checker.linearizability.witness import interleave, replay
-from gong.checker.model import Model
-from gong.checker.stages.case import Options, Unshrunk, ValidHistory
-from gong.checker.verdict import Linearizable, Statistics, Undecided, Witness
-from gong.findings import Kind
-from gong.history import History
+lazy from gong.checker.linearizability.witness import interleave, replay
+lazy from gong.checker.model import Model
+lazy from gong.checker.stages.case import Options, Unshrunk, ValidHistory
+lazy from gong.checker.verdict import Linearizable, Statistics, Undecided, Witness
+lazy from gong.findings import Kind
+lazy from gong.history import History
 
 _BYTES_PER_OPERATION: Final = 110
 """An upper bound for what the engines on columns allocate; `benchmarks/built_in_models/registers.py` prints the peak."""

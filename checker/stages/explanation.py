@@ -1,19 +1,22 @@
 """The last stage of a check: explain a verdict that is certain. It may be cut short."""
 
-# ruff: noqa: PLC0415 - see `gong.checker.stages`
 from dataclasses import replace
 from time import perf_counter
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.optional import optional
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability.shrink.explaining import current_explaining
-from gong.checker.stages import doubts
-from gong.checker.stages.case import Case, Unshrunk, ValidHistory, listed
-from gong.checker.stages.confirmation import shrink, verified
-from gong.checker.verdict import Invalid, NotLinearizable, Statistics, Undecided, Verdict
-from gong.history import History, Outcome
-from gong.history.columns import OUTCOMES
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.optional import optional
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability.excerpts.refused_write import with_refused_write
+lazy from gong.checker.linearizability.excerpts.wrong_part import with_wrong_part
+lazy from gong.checker.linearizability.facts.decide import helpful_facts
+lazy from gong.checker.linearizability.shrink.explaining import current_explaining
+lazy from gong.checker.linearizability.shrink.listed_steps import as_part
+lazy from gong.checker.stages import doubts
+lazy from gong.checker.stages.case import Case, Unshrunk, ValidHistory, listed
+lazy from gong.checker.stages.confirmation import shrink, verified
+lazy from gong.checker.verdict import Invalid, NotLinearizable, Statistics, Undecided, Verdict
+lazy from gong.history import History, Outcome
+lazy from gong.history.columns import OUTCOMES
 
 
 def explain(case: Case, verdict: Verdict, unshrunk: Unshrunk | None) -> Verdict:
@@ -26,8 +29,6 @@ def explain(case: Case, verdict: Verdict, unshrunk: Unshrunk | None) -> Verdict:
             with optional("explain the verdict"):
                 return _with_origin(case, verdict)
         case Undecided() if verdict.hard_keys and case.options.consistency == "linearizable":
-            from gong.checker.linearizability.facts.decide import helpful_facts
-
             with optional("say what would help the check"):
                 facts = helpful_facts(listed(case.history), case.options.assumptions)
                 return replace(verdict, helpful_facts=facts)
@@ -58,8 +59,6 @@ def _explain_violation(case: Case, verdict: NotLinearizable, unshrunk: Unshrunk 
 
 def _as_part(case: Case, verdict: NotLinearizable) -> NotLinearizable:
     """Without shrinking, the steps of a search only illustrate the violation."""
-    from gong.checker.linearizability.shrink.listed_steps import as_part
-
     is_all = len(verdict.counterexample.timeline) == verdict.statistics.operations
     if is_all or verdict.assumptions or case.options.consistency != "linearizable":
         return verdict
@@ -87,9 +86,6 @@ def _with_origin[Violation: (NotLinearizable, Invalid)](
     """Say where a value that was never written may have come from."""
     if verdict.counterexample.anomaly != Anomaly.NEVER_WRITTEN:
         return verdict
-    from gong.checker.linearizability.excerpts.refused_write import with_refused_write
-    from gong.checker.linearizability.excerpts.wrong_part import with_wrong_part
-
     try:
         with limited(case.meter.rest()):
             found = with_refused_write(verdict.counterexample, case.history, case.model)

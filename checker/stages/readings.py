@@ -4,17 +4,17 @@ from collections.abc import Iterable
 
 from msgspec import structs
 
-from gong.checker.assumptions import NO_ASSUMPTIONS
-from gong.checker.budget import Meter
-from gong.checker.errors import CheckerError
-from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.guarantee_lists import holds
-from gong.checker.input.reading import Reading
-from gong.checker.stages.case import Case
-from gong.checker.stages.decision import decide_guarantee, recheck
-from gong.checker.stages.doubts import guarding
-from gong.checker.verdict import Undecided, Verdict
-from gong.findings import Finding, Kind
+lazy from gong.checker.assumptions import NO_ASSUMPTIONS
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.input.guarantee_lists import holds
+lazy from gong.checker.input.reading import Reading
+lazy from gong.checker.stages.case import Case
+lazy from gong.checker.stages.decision import decide_guarantee, recheck
+lazy from gong.checker.stages.doubts import guarding
+lazy from gong.checker.verdict import Undecided, Verdict
+lazy from gong.findings import Finding, Kind
 
 
 def doubt_from(readings: Iterable[Reading], verdict: Verdict, case: Case) -> Finding | None:

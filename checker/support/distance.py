@@ -5,8 +5,8 @@ from collections.abc import Collection, Hashable, Mapping, Sequence, Set as Abst
 from itertools import compress, count
 from typing import Any, Final
 
-from gong.checker.support.records import fields_of
-from gong.checker.values import token
+lazy from gong.checker.support.records import fields_of
+lazy from gong.checker.values import token
 
 _COLLECTION: Final = (set, frozenset, tuple, list)
 

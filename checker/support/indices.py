@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from typing import SupportsIndex
 
-from gong.checker.errors import OperationError
-from gong.history import Operation
+lazy from gong.checker.errors import OperationError
+lazy from gong.history import Operation
 
 
 def index_of(operation: object) -> int:

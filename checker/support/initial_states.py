@@ -8,7 +8,7 @@ import re
 from collections.abc import Hashable
 from typing import Final
 
-from gong.checker.values import Token, Value, token
+lazy from gong.checker.values import Token, Value, token
 
 _SCALARS: Final = (bool, int, float, str, type(None))
 

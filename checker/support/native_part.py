@@ -4,8 +4,8 @@ import importlib.util
 from importlib import import_module
 from typing import Any, Final
 
-from gong.checker.errors import UnsupportedError
-from gong.native_parts import why_missing
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.native_parts import why_missing
 
 _MODULE: Final = "gong.checker._native"
 

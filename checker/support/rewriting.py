@@ -8,7 +8,7 @@ from functools import lru_cache
 from types import CodeType, FunctionType, MethodType
 from typing import Any, Final
 
-from gong.introspection.ownership import is_users_namespace
+lazy from gong.introspection.ownership import is_users_namespace
 
 _HOOKS: Final = "<the hooks of gong>"
 """A constant that stands for the hooks until the code is compiled, so that no global is needed."""

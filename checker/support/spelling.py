@@ -1,12 +1,11 @@
 """Suggest the name that a user has probably meant."""
 
 from collections.abc import Iterable
+lazy from difflib import get_close_matches
 
 
 def closest(name: str, known: Iterable[str]) -> str | None:
     """Return the known name that is most like a misspelt one, or None if none is like it."""
-    from difflib import get_close_matches  # noqa: PLC0415 - only errors need it
-
     names = [*known]
     reordered = (each for each in names if sorted(each.split("-")) == sorted(name.split("-")))
     return next(reordered, None) or next(iter(get_close_matches(name, names, n=1)), None)

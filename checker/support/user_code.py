@@ -6,7 +6,7 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from types import ModuleType
 
-from gong.introspection.ownership import is_users_namespace
+lazy from gong.introspection.ownership import is_users_namespace
 
 
 def module_from_file(path: Path) -> ModuleType:

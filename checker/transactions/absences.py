@@ -9,13 +9,13 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
-from gong.checker.limits import watched
-from gong.checker.models.predicates import Deleted, RowTable
-from gong.checker.transactions.found import BadRow
-from gong.checker.transactions.graph import RW, WR, Edge
-from gong.checker.transactions.parsing import UNSURE, MicroOperation, Scan, Transactions
-from gong.checker.transactions.reads import Observations
-from gong.history import Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.predicates import Deleted, RowTable
+lazy from gong.checker.transactions.found import BadRow
+lazy from gong.checker.transactions.graph import RW, WR, Edge
+lazy from gong.checker.transactions.parsing import UNSURE, MicroOperation, Scan, Transactions
+lazy from gong.checker.transactions.reads import Observations
+lazy from gong.history import Outcome
 
 CREDIT: Final = 20_000
 CREDIT_PER_ROW: Final = 4

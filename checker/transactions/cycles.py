@@ -15,10 +15,10 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Final
 
-from gong.checker.limits import watched
 from gong.checker.models.isolation import CycleClass, Ordering
-from gong.checker.transactions.found import EXAMPLES_MAX, Occurrences, Proof
-from gong.checker.transactions.graph import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.transactions.found import EXAMPLES_MAX, Occurrences, Proof
+lazy from gong.checker.transactions.graph import (
     DATA,
     LINK,
     NOBODY,

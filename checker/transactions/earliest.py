@@ -15,13 +15,13 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.limits import LimitReached, current_meter, limited, spend, watched
-from gong.checker.models.isolation import IsolationClaim
-from gong.checker.transactions.found import Analysis, BadRow, Proof, ReadAnomaly
-from gong.checker.transactions.graph import NOBODY
-from gong.checker.transactions.results import examples_of, members_of
-from gong.checker.transactions.survey import Survey
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.limits import LimitReached, current_meter, limited, spend, watched
+lazy from gong.checker.models.isolation import IsolationClaim
+lazy from gong.checker.transactions.found import Analysis, BadRow, Proof, ReadAnomaly
+lazy from gong.checker.transactions.graph import NOBODY
+lazy from gong.checker.transactions.results import examples_of, members_of
+lazy from gong.checker.transactions.survey import Survey
+lazy from gong.history import History, Operation, Outcome
 
 _MEMBERS_MAX: Final = 3
 _WORK: Final = 2_000_000

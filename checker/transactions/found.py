@@ -4,13 +4,13 @@ from collections.abc import Hashable, Iterator, Sequence
 from enum import IntEnum
 from typing import Final, NamedTuple, Protocol
 
-from gong.checker.limits import current_meter
-from gong.checker.models.isolation import CycleClass, KeyRule, Level
-from gong.checker.transactions.graph import Edge
-from gong.checker.transactions.parsing import Transaction
-from gong.checker.values import show
-from gong.history import Operation
-from gong.plurals import count_of
+lazy from gong.checker.limits import current_meter
+lazy from gong.checker.models.isolation import CycleClass, KeyRule, Level
+lazy from gong.checker.transactions.graph import Edge
+lazy from gong.checker.transactions.parsing import Transaction
+lazy from gong.checker.values import show
+lazy from gong.history import Operation
+lazy from gong.plurals import count_of
 
 STEPS: Final = 300_000
 STEPS_PER_TRANSACTION: Final = 40

@@ -8,8 +8,8 @@ from collections import deque
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Final, NamedTuple
 
-from gong.checker.limits import check_limits, watched
 from gong.checker.models.isolation import Ordering
+lazy from gong.checker.limits import check_limits, watched
 
 WW: Final = 1
 WR: Final = 2

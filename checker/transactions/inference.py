@@ -13,12 +13,12 @@ from itertools import pairwise
 
 from msgspec import Struct, field
 
-from gong.checker.limits import watched
-from gong.checker.transactions.found import AssumedOrder, Assumption, ReadAnomaly
-from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge, Graph
-from gong.checker.transactions.parsing import Transactions
-from gong.checker.transactions.reads import Observations, Read, longest_of
-from gong.history import Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.transactions.found import AssumedOrder, Assumption, ReadAnomaly
+lazy from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge, Graph
+lazy from gong.checker.transactions.parsing import Transactions
+lazy from gong.checker.transactions.reads import Observations, Read, longest_of
+lazy from gong.history import Outcome
 
 
 class Inferred(Struct):

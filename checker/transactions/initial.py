@@ -9,14 +9,14 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.errors import OperationError, UnsupportedError
-from gong.checker.explain.wording.timeline import place
-from gong.checker.limits import is_over, watched
-from gong.checker.models.predicates import initial_rows
-from gong.checker.values import Value, show, token
-from gong.history import History, Operation
-from gong.history.files.columnar import columns_of
-from gong.history.formats import plume
+lazy from gong.checker.errors import OperationError, UnsupportedError
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.limits import is_over, watched
+lazy from gong.checker.models.predicates import initial_rows
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import History, Operation
+lazy from gong.history.files.columnar import columns_of
+lazy from gong.history.formats import plume
 
 _READS: Final = ("r", "read", ":r", ":read")
 

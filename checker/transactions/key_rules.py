@@ -9,12 +9,12 @@ from collections.abc import Hashable, Iterator, Sequence
 from itertools import product
 from typing import NamedTuple
 
-from gong.checker.limits import watched
-from gong.checker.models.isolation import KeyRule
-from gong.checker.transactions.found import AssumedOrder, ReadAnomaly
-from gong.checker.transactions.graph import NOBODY, RW, WW, Edge
-from gong.checker.transactions.inference import Inferred
-from gong.checker.transactions.parsing import Transactions
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.isolation import KeyRule
+lazy from gong.checker.transactions.found import AssumedOrder, ReadAnomaly
+lazy from gong.checker.transactions.graph import NOBODY, RW, WW, Edge
+lazy from gong.checker.transactions.inference import Inferred
+lazy from gong.checker.transactions.parsing import Transactions
 
 
 class _Use(NamedTuple):

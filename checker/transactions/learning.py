@@ -7,8 +7,8 @@ refutation can be reduced to the cycles that it rests on.
 from collections.abc import Callable, Iterable, Sequence
 from itertools import count
 
-from gong.checker.transactions.found import Assumption, Miss
-from gong.checker.transactions.graph import Edge
+lazy from gong.checker.transactions.found import Assumption, Miss
+lazy from gong.checker.transactions.graph import Edge
 
 
 def opposite(assumption: Assumption) -> Assumption:

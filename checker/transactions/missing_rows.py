@@ -7,15 +7,15 @@ rows that it should return. After a repair, it rewinds only as far as the repair
 from collections.abc import Hashable, Iterator, Sequence
 from math import inf
 
-from gong.checker.limits import check_limits
-from gong.checker.models.isolation import BaseLevel, Level
-from gong.checker.models.predicates import Deleted, Row
-from gong.checker.transactions.absences import is_version, table_of
-from gong.checker.transactions.found import Assumption, Miss
-from gong.checker.transactions.graph import RW, WR, Edge
-from gong.checker.transactions.learning import Nogood
-from gong.checker.transactions.parsing import UNSURE, Scan, Transactions
-from gong.history import Outcome
+lazy from gong.checker.limits import check_limits
+lazy from gong.checker.models.isolation import BaseLevel, Level
+lazy from gong.checker.models.predicates import Deleted, Row
+lazy from gong.checker.transactions.absences import is_version, table_of
+lazy from gong.checker.transactions.found import Assumption, Miss
+lazy from gong.checker.transactions.graph import RW, WR, Edge
+lazy from gong.checker.transactions.learning import Nogood
+lazy from gong.checker.transactions.parsing import UNSURE, Scan, Transactions
+lazy from gong.history import Outcome
 
 
 class MissingRows:

@@ -3,9 +3,7 @@
 from collections.abc import Sequence
 from functools import partial
 
-from gong.checker.errors import OperationError, UnsupportedError
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.input.scope import why_untested
 from gong.checker.models.isolation import (
     DEFAULT_LEVEL,
     LEVEL_NAMES,
@@ -15,18 +13,20 @@ from gong.checker.models.isolation import (
     claim_named,
 )
 from gong.checker.support.garbage import without_gc
-from gong.checker.transactions.earliest import prefer_early_example
-from gong.checker.transactions.found import Analysis
-from gong.checker.transactions.initial import starting_empty
-from gong.checker.transactions.native import native_analysis
-from gong.checker.transactions.parsing import LIST_APPEND
-from gong.checker.transactions.reference import ReferenceAnalysis
-from gong.checker.transactions.results import isolation_of
-from gong.checker.transactions.survey import Survey
-from gong.checker.values import Value, value_of
-from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
-from gong.findings import Kind
-from gong.history import History
+lazy from gong.checker.errors import OperationError, UnsupportedError
+lazy from gong.checker.input.scope import why_untested
+lazy from gong.checker.transactions.earliest import prefer_early_example
+lazy from gong.checker.transactions.found import Analysis
+lazy from gong.checker.transactions.initial import starting_empty
+lazy from gong.checker.transactions.native import native_analysis
+lazy from gong.checker.transactions.parsing import LIST_APPEND
+lazy from gong.checker.transactions.reference import ReferenceAnalysis
+lazy from gong.checker.transactions.results import isolation_of
+lazy from gong.checker.transactions.survey import Survey
+lazy from gong.checker.values import Value, value_of
+lazy from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
+lazy from gong.findings import Kind
+lazy from gong.history import History
 
 
 class TransactionModel(GuaranteeModel):

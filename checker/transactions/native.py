@@ -14,11 +14,12 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from gong.checker.limits import Watch, is_over, watched
 from gong.checker.models.isolation import BaseLevel, CycleClass, Level, Ordering
-from gong.checker.support.native_part import native_part
-from gong.checker.transactions.cycles import simplified
-from gong.checker.transactions.found import (
+lazy from gong.checker._native import TransactionAnalysis, _EdgeLists
+lazy from gong.checker.limits import Watch, is_over, watched
+lazy from gong.checker.support.native_part import native_part
+lazy from gong.checker.transactions.cycles import simplified
+lazy from gong.checker.transactions.found import (
     UNLIMITED,
     Effort,
     Occurrences,
@@ -29,15 +30,14 @@ from gong.checker.transactions.found import (
     contradiction,
     unordered,
 )
-from gong.checker.transactions.graph import Edge
-from gong.checker.transactions.parsing import LIST_APPEND, Transaction, parse
-from gong.checker.transactions.proofs import completed, refutation
-from gong.checker.transactions.reference import ReferenceAnalysis
-from gong.checker.values import token
-from gong.history import History, Operation, Outcome
-from gong.history.columns import OUTCOMES, Columns
-from gong.history.files.columnar import columns_of, in_call_order
-lazy from gong.checker._native import TransactionAnalysis, _EdgeLists
+lazy from gong.checker.transactions.graph import Edge
+lazy from gong.checker.transactions.parsing import LIST_APPEND, Transaction, parse
+lazy from gong.checker.transactions.proofs import completed, refutation
+lazy from gong.checker.transactions.reference import ReferenceAnalysis
+lazy from gong.checker.values import token
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import OUTCOMES, Columns
+lazy from gong.history.files.columnar import columns_of, in_call_order
 
 _VISIBLE: Final = {
     BaseLevel.MONOTONIC_ATOMIC_VIEW: 0,

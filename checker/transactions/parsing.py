@@ -6,9 +6,6 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from gong.checker.errors import OperationError
-from gong.checker.explain.wording.timeline import place
-from gong.checker.limits import watched
 from gong.checker.models.predicates import (
     PREDICATE_EXAMPLES,
     Deleted,
@@ -19,8 +16,11 @@ from gong.checker.models.predicates import (
     predicate_of,
     shared,
 )
-from gong.checker.values import Value, show, token
-from gong.history import Operation, Outcome
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import Operation, Outcome
 
 LIST_APPEND: Final = "txn-list-append"
 RW_REGISTER: Final = "txn-rw-register"

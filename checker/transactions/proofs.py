@@ -2,11 +2,11 @@
 
 from collections.abc import Callable, Iterator, Sequence
 
-from gong.checker.models.isolation import VISIBILITY_LEVELS, CycleClass, Level
-from gong.checker.transactions.cycles import classify
-from gong.checker.transactions.found import Assumption, Occurrences, Proof
-from gong.checker.transactions.graph import NOBODY, WR, WW, Edge
-from gong.checker.transactions.parsing import Transaction
+lazy from gong.checker.models.isolation import VISIBILITY_LEVELS, CycleClass, Level
+lazy from gong.checker.transactions.cycles import classify
+lazy from gong.checker.transactions.found import Assumption, Occurrences, Proof
+lazy from gong.checker.transactions.graph import NOBODY, WR, WW, Edge
+lazy from gong.checker.transactions.parsing import Transaction
 
 
 def assumed_by(*cycles: Sequence[Edge]) -> Iterator[Assumption]:

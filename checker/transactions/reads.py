@@ -4,13 +4,13 @@ import re
 from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple
 
-from gong.checker.errors import OperationError
-from gong.checker.explain.wording.timeline import place
-from gong.checker.limits import watched
-from gong.checker.transactions.found import EXAMPLES_MAX, BadRow, Occurrences, ReadAnomaly
-from gong.checker.transactions.parsing import UNSURE, Transactions
-from gong.checker.values import show
-from gong.history import Outcome
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.limits import watched
+lazy from gong.checker.transactions.found import EXAMPLES_MAX, BadRow, Occurrences, ReadAnomaly
+lazy from gong.checker.transactions.parsing import UNSURE, Transactions
+lazy from gong.checker.values import show
+lazy from gong.history import Outcome
 
 
 class Read(NamedTuple):

@@ -4,11 +4,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Final
 
-from gong.checker.errors import UnsupportedError
-from gong.checker.models.isolation import VISIBILITY_LEVELS, BaseLevel, CycleClass, KeyRule, Level
-from gong.checker.transactions.absences import Absences
-from gong.checker.transactions.cycles import find_cycles
-from gong.checker.transactions.found import (
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.checker.models.isolation import (
+    VISIBILITY_LEVELS,
+    BaseLevel,
+    CycleClass,
+    KeyRule,
+    Level,
+)
+lazy from gong.checker.transactions.absences import Absences
+lazy from gong.checker.transactions.cycles import find_cycles
+lazy from gong.checker.transactions.found import (
     EXAMPLES_MAX,
     Effort,
     Occurrences,
@@ -18,18 +24,18 @@ from gong.checker.transactions.found import (
     contradiction,
     unordered,
 )
-from gong.checker.transactions.inference import Inferred, infer, infer_writes
-from gong.checker.transactions.key_rules import with_rules
-from gong.checker.transactions.missing_rows import MissingRows
-from gong.checker.transactions.parsing import Transaction, parse_all
-from gong.checker.transactions.proofs import assumed_by, completed, refutation
-from gong.checker.transactions.reads import Observations
-from gong.checker.transactions.search import ScheduleSearch
-from gong.checker.transactions.visibility import Visibility
-from gong.checker.verifier.transactions.key_rules import verify_rules
-from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound
-from gong.checker.verifier.transactions.schedules import verify_schedule
-from gong.history import Operation
+lazy from gong.checker.transactions.inference import Inferred, infer, infer_writes
+lazy from gong.checker.transactions.key_rules import with_rules
+lazy from gong.checker.transactions.missing_rows import MissingRows
+lazy from gong.checker.transactions.parsing import Transaction, parse_all
+lazy from gong.checker.transactions.proofs import assumed_by, completed, refutation
+lazy from gong.checker.transactions.reads import Observations
+lazy from gong.checker.transactions.search import ScheduleSearch
+lazy from gong.checker.transactions.visibility import Visibility
+lazy from gong.checker.verifier.transactions.key_rules import verify_rules
+lazy from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound
+lazy from gong.checker.verifier.transactions.schedules import verify_schedule
+lazy from gong.history import Operation
 
 
 class ReferenceAnalysis:

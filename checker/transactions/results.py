@@ -8,16 +8,16 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.checker.explain.wording.phrases import all_of
-from gong.checker.models.isolation import ANOMALIES, LEVELS, IsolationClaim, KeyRule, Level
-from gong.checker.models.predicates import initial_rows
-from gong.checker.transactions.found import Assumption, BadRow, Proof, ReadAnomaly
-from gong.checker.transactions.graph import NOBODY, WW, Edge
-from gong.checker.transactions.row_wording import label
-from gong.checker.transactions.survey import Survey
-from gong.checker.transactions.wording import KIND_NAMES, TransactionAnomaly, Wording
-from gong.checker.values import Value, value_of
-from gong.checker.verifier.transactions.evidence import (
+lazy from gong.checker.explain.wording.phrases import all_of
+lazy from gong.checker.models.isolation import ANOMALIES, LEVELS, IsolationClaim, KeyRule, Level
+lazy from gong.checker.models.predicates import initial_rows
+lazy from gong.checker.transactions.found import Assumption, BadRow, Proof, ReadAnomaly
+lazy from gong.checker.transactions.graph import NOBODY, WW, Edge
+lazy from gong.checker.transactions.row_wording import label
+lazy from gong.checker.transactions.survey import Survey
+lazy from gong.checker.transactions.wording import KIND_NAMES, TransactionAnomaly, Wording
+lazy from gong.checker.values import Value, value_of
+lazy from gong.checker.verifier.transactions.evidence import (
     BadReads,
     Cycles,
     Dependency,
@@ -27,9 +27,9 @@ from gong.checker.verifier.transactions.evidence import (
     Premise,
     Schedule,
 )
-from gong.history import Operation, Outcome
-from gong.history.positions import line_in_file
-from gong.plurals import count_of
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.positions import line_in_file
+lazy from gong.plurals import count_of
 
 _VERDICTS: Final = {True: "holds", False: "is violated", None: "is undecided"}
 

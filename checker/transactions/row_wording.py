@@ -3,12 +3,12 @@
 from collections.abc import Callable, Collection, Hashable
 from typing import Final
 
-from gong.checker.models.predicates import Deleted, Predicate
-from gong.checker.transactions.found import BadRow, Miss
-from gong.checker.transactions.graph import RW, Edge
-from gong.checker.transactions.parsing import Scan, Transaction
-from gong.checker.values import show
-from gong.history import Operation
+lazy from gong.checker.models.predicates import Deleted, Predicate
+lazy from gong.checker.transactions.found import BadRow, Miss
+lazy from gong.checker.transactions.graph import RW, Edge
+lazy from gong.checker.transactions.parsing import Scan, Transaction
+lazy from gong.checker.values import show
+lazy from gong.history import Operation
 
 _ROWS_MAX: Final = 6
 """Of a longer result, only the rows with the keys of the anomaly are shown."""

@@ -3,15 +3,15 @@
 from collections.abc import Mapping
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.model import State
 from gong.checker.models.built_in import BUILT_IN, has_record
-from gong.checker.models.isolation import CAUSAL, CycleClass
-from gong.checker.transactions.found import Effort, Occurrences, Unresolved
 from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.parsing import RW_REGISTER
-from gong.checker.values import Value, token
-from gong.history import History
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.model import State
+lazy from gong.checker.models.isolation import CAUSAL, CycleClass
+lazy from gong.checker.transactions.found import Effort, Occurrences, Unresolved
+lazy from gong.checker.values import Value, token
+lazy from gong.history import History
 
 
 @has_record(BUILT_IN["txn-rw-register"])

@@ -16,11 +16,11 @@ import heapq
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import pairwise
 
-from gong.checker.limits import check_limits, watched
-from gong.checker.models.isolation import BaseLevel, CycleClass, Level
-from gong.checker.transactions.cycles import CycleSearch, simplified
-from gong.checker.transactions.found import Assumption, Proof
-from gong.checker.transactions.graph import (
+lazy from gong.checker.limits import check_limits, watched
+lazy from gong.checker.models.isolation import BaseLevel, CycleClass, Level
+lazy from gong.checker.transactions.cycles import CycleSearch, simplified
+lazy from gong.checker.transactions.found import Assumption, Proof
+lazy from gong.checker.transactions.graph import (
     DATA,
     NOBODY,
     ORDERING_KINDS,
@@ -33,10 +33,10 @@ from gong.checker.transactions.graph import (
     ends,
     path_along,
 )
-from gong.checker.transactions.inference import Inferred
-from gong.checker.transactions.learning import Assumptions, Nogood
-from gong.checker.transactions.missing_rows import MissingRows
-from gong.checker.transactions.proofs import assumed_by
+lazy from gong.checker.transactions.inference import Inferred
+lazy from gong.checker.transactions.learning import Assumptions, Nogood
+lazy from gong.checker.transactions.missing_rows import MissingRows
+lazy from gong.checker.transactions.proofs import assumed_by
 
 
 class ScheduleSearch:

@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from gong.checker.limits import LimitReached
-from gong.checker.models.isolation import (
+lazy from gong.checker.limits import LimitReached
+lazy from gong.checker.models.isolation import (
     ANOMALIES,
     CYCLES,
     LEVELS,
@@ -14,7 +14,13 @@ from gong.checker.models.isolation import (
     Level,
     Ordering,
 )
-from gong.checker.transactions.found import Analysis, Effort, Occurrences, Scheduled, Unresolved
+lazy from gong.checker.transactions.found import (
+    Analysis,
+    Effort,
+    Occurrences,
+    Scheduled,
+    Unresolved,
+)
 
 SURVEYED_MAX: Final = 10_000
 """In a longer history, a check of levels that need no search does not look at stronger levels."""

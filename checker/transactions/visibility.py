@@ -9,11 +9,11 @@ level holds exactly if these forced orders form no cycle with the known dependen
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from gong.checker.limits import watched
-from gong.checker.models.isolation import BaseLevel, Level
-from gong.checker.transactions.cycles import simplified
-from gong.checker.transactions.found import Proof
-from gong.checker.transactions.graph import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.isolation import BaseLevel, Level
+lazy from gong.checker.transactions.cycles import simplified
+lazy from gong.checker.transactions.found import Proof
+lazy from gong.checker.transactions.graph import (
     NOBODY,
     ORDERING_KINDS,
     PROCESS,
@@ -26,8 +26,8 @@ from gong.checker.transactions.graph import (
     path_along,
     shortest_path,
 )
-from gong.checker.transactions.inference import Inferred
-from gong.checker.transactions.parsing import Transactions
+lazy from gong.checker.transactions.inference import Inferred
+lazy from gong.checker.transactions.parsing import Transactions
 
 _BATCH: Final = 4096
 """The number of transactions whose causal future one pass computes, as the bits of an integer."""

@@ -5,9 +5,6 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Final
 
-from gong.checker.explain.explanation import Explanation, TimelineStep
-from gong.checker.explain.optional import optional
-from gong.checker.explain.wording.timeline import place
 from gong.checker.models.isolation import (
     CYCLES,
     MISSED_WRITES,
@@ -16,15 +13,24 @@ from gong.checker.models.isolation import (
     CycleClass,
     KeyRule,
 )
-from gong.checker.models.predicates import Deleted
-from gong.checker.transactions.found import AssumedOrder, BadRow, Proof, ReadAnomaly
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge
-from gong.checker.transactions.initial import swapped
-from gong.checker.transactions.parsing import LIST_APPEND, MicroOperation, Scan, Transaction, parse
-from gong.checker.transactions.row_wording import MEANINGS, RowWording, label, scan_text, shown
-from gong.checker.values import Value, token, value_of
-from gong.checker.verifier.transactions.evidence import EdgeKind
 from gong.history import Operation, Outcome
+lazy from gong.checker.explain.explanation import Explanation, TimelineStep
+lazy from gong.checker.explain.optional import optional
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.models.predicates import Deleted
+lazy from gong.checker.transactions.found import AssumedOrder, BadRow, Proof, ReadAnomaly
+lazy from gong.checker.transactions.initial import swapped
+lazy from gong.checker.transactions.parsing import (
+    LIST_APPEND,
+    MicroOperation,
+    Scan,
+    Transaction,
+    parse,
+)
+lazy from gong.checker.transactions.row_wording import MEANINGS, RowWording, label, scan_text, shown
+lazy from gong.checker.values import Value, token, value_of
+lazy from gong.checker.verifier.transactions.evidence import EdgeKind
 
 KIND_NAMES: Final[dict[int, EdgeKind]] = {
     WW: "ww", WR: "wr", RW: "rw", PROCESS: "process", REALTIME: "realtime",

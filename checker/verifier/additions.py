@@ -9,9 +9,9 @@ from collections.abc import Collection, Hashable, Iterable
 from math import inf
 from typing import Any, Final
 
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
-from gong.checker.values import token
-from gong.checker.verifier.items import Item
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
+lazy from gong.checker.values import token
+lazy from gong.checker.verifier.items import Item
 
 _CHANGES: Final = {"acquire": 1, "release": -1, "add": 1, "remove": -1}
 

@@ -17,12 +17,12 @@ from collections.abc import Callable, Hashable, Iterator
 from math import inf
 from typing import Final
 
-from gong.checker.limits import check_limits, spend
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
-from gong.checker.models.source.projection import Projection
-from gong.checker.values import token
-from gong.checker.verifier.conditions import RemainingHistory
-from gong.checker.verifier.items import Item
+lazy from gong.checker.limits import check_limits, spend
+lazy from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, State
+lazy from gong.checker.models.source.projection import Projection
+lazy from gong.checker.values import token
+lazy from gong.checker.verifier.conditions import RemainingHistory
+lazy from gong.checker.verifier.items import Item
 
 _RIVALS_PER_WORK: Final = 20
 _KNOWN_MAX: Final = 5_000

@@ -14,11 +14,11 @@ from typing import Any, Final
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
-from gong.checker.assumptions import Assumptions
 from gong.checker.errors import CheckerError
-from gong.checker.models.trusted_files import remember
-from gong.checker.support.shrink_steps import Step
-from gong.checker.verdict import (
+lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.models.trusted_files import remember
+lazy from gong.checker.support.shrink_steps import Step
+lazy from gong.checker.verdict import (
     Invalid,
     Linearizable,
     NotLinearizable,
@@ -27,13 +27,13 @@ from gong.checker.verdict import (
     Verdict,
     VerdictKind,
 )
-from gong.checker.verifier.transactions.evidence import Cycles, Evidence, HasEvidence, Schedule
-from gong.history import HistoryError, Operation
-from gong.history.files.atomic_file import written_whole
-from gong.history.files.opening import opened
-from gong.history.nesting import TOO_DEEP, is_too_deep
-from gong.history.rich_values import canonical_text
-from gong.history.values import check_value
+lazy from gong.checker.verifier.transactions.evidence import Cycles, Evidence, HasEvidence, Schedule
+lazy from gong.history import HistoryError, Operation
+lazy from gong.history.files.atomic_file import written_whole
+lazy from gong.history.files.opening import opened
+lazy from gong.history.nesting import TOO_DEEP, is_too_deep
+lazy from gong.history.rich_values import canonical_text
+lazy from gong.history.values import check_value
 
 VERSION: Final = 1
 

@@ -10,14 +10,14 @@ from collections.abc import Hashable, Iterator
 from math import inf
 from typing import Final
 
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Several, State
-from gong.checker.models.locality import Locality
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.values import token
-from gong.checker.verifier import additions
-from gong.checker.verifier.items import Item
-from gong.checker.verifier.known_models import is_elementary, is_versioned
-from gong.history import Operation, Outcome
+lazy from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Several, State
+lazy from gong.checker.models.locality import Locality
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.values import token
+lazy from gong.checker.verifier import additions
+lazy from gong.checker.verifier.items import Item
+lazy from gong.checker.verifier.known_models import is_elementary, is_versioned
+lazy from gong.history import Operation, Outcome
 
 _HOLDS_ONE_VALUE: Final = ("register", "cas-register", "kv")
 _HOLDS_MANY: Final = ("fifo-queue", "stack", "priority-queue")

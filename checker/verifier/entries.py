@@ -19,13 +19,13 @@ from itertools import islice
 from math import inf
 from typing import Final
 
-from gong.checker.limits import spend
-from gong.checker.model import UNKNOWN
-from gong.checker.models.classes.model import ClassModel
 from gong.checker.models.watching.entries import ABSENT, Content, Escape, Place
-from gong.checker.models.watching.watcher import Effect, Watcher, reject_false_marks
-from gong.checker.support.shrink_steps import Step
-from gong.checker.verifier.items import Item
+lazy from gong.checker.limits import spend
+lazy from gong.checker.model import UNKNOWN
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.watching.watcher import Effect, Watcher, reject_false_marks
+lazy from gong.checker.support.shrink_steps import Step
+lazy from gong.checker.verifier.items import Item
 
 _OTHERS_MAX: Final = 24
 """The number of other entries in the second plain object. They are those that were used last."""
@@ -35,7 +35,7 @@ _ROUNDS_MAX: Final = 100
 
 _NONE: Final = frozenset[int]()
 
-Case = tuple[Content, frozenset[int], frozenset[int]]
+type Case = tuple[Content, frozenset[int], frozenset[int]]
 """A value, the calls that have changed the entry, and the required calls that have had no chance to run."""
 
 Changes = dict[Content, dict[Content, None]]

@@ -15,11 +15,11 @@ from math import inf
 from operator import le
 from typing import NamedTuple
 
-from gong.checker.assumptions import Assumptions
-from gong.checker.limits import check_limits, watched
-from gong.checker.model import Model, State, each_of
-from gong.checker.stamps import Shard, Visibility, batching_shards, kind_of
-from gong.history import Operation, Outcome
+lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.limits import check_limits, watched
+lazy from gong.checker.model import Model, State, each_of
+lazy from gong.checker.stamps import Shard, Visibility, batching_shards, kind_of
+lazy from gong.history import Operation, Outcome
 
 
 class _Configuration(NamedTuple):

@@ -4,7 +4,7 @@ from math import inf
 
 from msgspec import Struct
 
-from gong.checker.model import Action
+lazy from gong.checker.model import Action
 
 
 class Item(Struct):

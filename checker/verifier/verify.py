@@ -31,24 +31,24 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.assumptions import Assumptions
-from gong.checker.budget import Meter, with_memory_limit
-from gong.checker.errors import VariantError
-from gong.checker.input.class_mistakes import reject_class_mistakes
-from gong.checker.input.outside import guarding
-from gong.checker.input.scope import without_annotations
-from gong.checker.input.trials import in_likely_order, sample
-from gong.checker.limits import LimitReached, limited
-from gong.checker.model import UNKNOWN, Model, Running
-from gong.checker.models.classes.model import ClassModel, class_model
-from gong.checker.models.source.agreement import disagreement
-from gong.checker.models.source.projection import Projection, Traces
-from gong.checker.models.source.tracing import UntraceableError
-from gong.checker.support.shrink_steps import Part, Rule, Step
-from gong.checker.verdict import VerdictKind
-from gong.checker.verifier import entries
-from gong.checker.verifier.brute_force import has_order
-from gong.checker.verifier.certificate import (
+lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.budget import Meter, with_memory_limit
+lazy from gong.checker.errors import VariantError
+lazy from gong.checker.input.class_mistakes import reject_class_mistakes
+lazy from gong.checker.input.outside import guarding
+lazy from gong.checker.input.scope import without_annotations
+lazy from gong.checker.input.trials import in_likely_order, sample
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.model import UNKNOWN, Model, Running
+lazy from gong.checker.models.classes.model import ClassModel, class_model
+lazy from gong.checker.models.source.agreement import disagreement
+lazy from gong.checker.models.source.projection import Projection, Traces
+lazy from gong.checker.models.source.tracing import UntraceableError
+lazy from gong.checker.support.shrink_steps import Part, Rule, Step
+lazy from gong.checker.verdict import VerdictKind
+lazy from gong.checker.verifier import entries
+lazy from gong.checker.verifier.brute_force import has_order
+lazy from gong.checker.verifier.certificate import (
     Certificate,
     CoreEvidence,
     FactsEvidence,
@@ -56,13 +56,13 @@ from gong.checker.verifier.certificate import (
     checksum_of,
     digest_of,
 )
-from gong.checker.verifier.conditions import RemainingHistory
-from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
-from gong.checker.verifier.known_models import is_versioned
-from gong.checker.verifier.transactions.verdicts import flaw_of
-from gong.checker.verifier.versions import has_fallen, is_contradiction
-from gong.history import Operation, Outcome
-from gong.history.ranks import with_distinct_ranks
+lazy from gong.checker.verifier.conditions import RemainingHistory
+lazy from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
+lazy from gong.checker.verifier.known_models import is_versioned
+lazy from gong.checker.verifier.transactions.verdicts import flaw_of
+lazy from gong.checker.verifier.versions import has_fallen, is_contradiction
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.ranks import with_distinct_ranks
 
 CONFIGURATIONS_MAX: Final = 300_000
 """The number of configurations after which a core is too large to verify, about ten seconds."""

@@ -16,10 +16,10 @@ from collections.abc import Hashable, Sequence
 from itertools import combinations, permutations, product
 from typing import Final, NamedTuple
 
-from gong.checker.model import UNKNOWN, Model
-from gong.checker.models.locality import Locality
-from gong.checker.values import token
-from gong.checker.verifier.items import Item
+lazy from gong.checker.model import UNKNOWN, Model
+lazy from gong.checker.models.locality import Locality
+lazy from gong.checker.values import token
+lazy from gong.checker.verifier.items import Item
 
 _READS: Final = ("get", "read")
 _SOME_VALUE: Final = object()

@@ -19,7 +19,7 @@ from gong.harness.cluster.interface import (
 from gong.harness.cluster.session import DualMethod
 from gong.harness.errors import StartError
 from gong.history.recording.stamps import set_stamp
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

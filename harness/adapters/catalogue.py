@@ -17,6 +17,8 @@ from typing import Final, cast
 from gong.checker.support.spelling import suggestion
 from gong.checker.support.user_code import module_from_file
 from gong.harness.adapters import System
+lazy from gong.harness.maelstrom.protocol import adapter as nodes
+lazy from gong.harness.store.adapter import OwnStore
 
 _DEFAULTS: Final = dict.fromkeys(("etcd", "redis-sentinel", "zookeeper"), "Varied")
 """The class that a bare name stands for, where that is not `System`."""
@@ -57,8 +59,6 @@ def find_system(name: str) -> System:
     if place == MAELSTROM:
         if not rest.strip():
             raise UnknownSystem("maelstrom: specify the program, such as maelstrom:./node.py")
-        from gong.harness.maelstrom.protocol import adapter as nodes  # noqa: PLC0415 - seldom used
-
         return nodes.System(rest)
     if place == MAELSTROM_TEST:
         raise UnknownSystem(
@@ -66,8 +66,6 @@ def find_system(name: str) -> System:
             f"{MAELSTROM}:PROGRAM for a lin-kv node"
         )
     if name == OWN:
-        from gong.harness.store.adapter import OwnStore  # noqa: PLC0415 - it builds on this package
-
         return OwnStore()
     if place in SYSTEMS:
         module = import_module(f"{_PACKAGE}.{SYSTEMS[place]}")

@@ -8,6 +8,8 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+lazy import pymysql
+
 from gong.harness.adapters import Node, StartError
 from gong.harness.adapters.connection import TIMEOUT_S
 from gong.harness.adapters.database import TXN_WORKLOADS, Database, missing_driver
@@ -95,8 +97,6 @@ class System(Database):
 
     def connect(self, node: Node) -> Any:  # noqa: ANN401 - the driver is optional
         """Open a connection."""
-        import pymysql  # noqa: PLC0415 - an optional dependency
-
         return pymysql.connect(
             host=node.host,
             port=node.port(),

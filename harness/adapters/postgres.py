@@ -15,6 +15,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+lazy import psycopg
+
 from gong.harness.adapters import Node
 from gong.harness.adapters.connection import TIMEOUT_S, Declined, Unreachable
 from gong.harness.adapters.database import TXN_WORKLOADS, Database, missing_driver
@@ -225,8 +227,6 @@ class Transactions(_Servers, Database):
 
     def connect(self, node: Node) -> Any:  # noqa: ANN401 - the driver is optional
         """Connect to the primary, whichever node is given."""
-        import psycopg  # noqa: PLC0415 - an optional dependency
-
         return psycopg.connect(
             host=node.all[0].host,
             hostaddr=node.all[0].host,  # otherwise PGHOSTADDR could select another server

@@ -11,6 +11,12 @@ from contextlib import closing, suppress
 from functools import cache, partial
 from typing import Any, ClassVar, Final
 
+lazy from redis.backoff import NoBackoff
+lazy from redis.cluster import PRIMARY, ClusterNode, RedisCluster
+lazy from redis.crc import key_slot
+lazy from redis.exceptions import RedisClusterException, RedisError, ResponseError
+lazy from redis.retry import Retry
+
 from gong.harness.adapters import Node, NotExecuted, StartError, redis_sentinel
 from gong.harness.adapters.connection import TIMEOUT_S, Connection, Declined
 from gong.harness.adapters.database import missing_driver
@@ -29,7 +35,6 @@ def _driver() -> type[Any]:
 
     gong creates a client after each unknown outcome, and the time to parse it would show as an outage.
     """
-    from redis.cluster import RedisCluster  # noqa: PLC0415 - an optional dependency
 
     def command(self: RedisCluster) -> object:
         if not table:
@@ -44,10 +49,6 @@ class Client(redis_sentinel.Operations):
     """A client that sends each command to the master of its key."""
 
     def __init__(self, node: Node) -> None:
-        from redis.backoff import NoBackoff  # noqa: PLC0415 - an optional dependency
-        from redis.cluster import ClusterNode  # noqa: PLC0415
-        from redis.retry import Retry  # noqa: PLC0415
-
         self._node = node
         self.served_by: Node | None = None
         self._cluster: Any = _driver()(
@@ -70,8 +71,6 @@ class Client(redis_sentinel.Operations):
         return address if node is None else (node.host, node.port())
 
     def _send(self, key: str, *words: str) -> Any:  # noqa: ANN401 - any RESP value
-        from redis.exceptions import ResponseError  # noqa: PLC0415 - an optional dependency
-
         self.served_by = None
         self._connect(key)
         try:
@@ -84,7 +83,6 @@ class Client(redis_sentinel.Operations):
 
     def _connect(self, key: str) -> None:
         """Connect before the command, because a later error would not say whether it was sent."""
-        from redis.exceptions import RedisClusterException, RedisError  # noqa: PLC0415 - as above
 
         def connect() -> None:
             master = self._cluster.get_node_from_key(key)
@@ -102,8 +100,6 @@ class Client(redis_sentinel.Operations):
 
     def _find_master(self, key: str) -> None:
         """Update the map for one key. Rebuilding it after each error would stall the other shards."""
-        from redis.cluster import PRIMARY, ClusterNode  # noqa: PLC0415 - an optional dependency
-
         slot, manager = self._cluster.keyslot(key), self._cluster.nodes_manager
         if address := _master_of(slot, (self._node, *self._node.others)):
             master = ClusterNode(*self._way_to(address), PRIMARY)  # type: ignore[no-untyped-call]
@@ -193,8 +189,6 @@ class System(Configurable):
 
     def shard_of(self, key: object) -> int:
         """Return the shard that has the key's hash slot."""
-        from redis.crc import key_slot  # noqa: PLC0415 - an optional dependency
-
         return _shard_of_slot(key_slot(str(key).encode()))
 
     def missing(self) -> str:

@@ -13,12 +13,16 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from gong.harness.cli.guesses import hint_for_command, hint_for_option
 from gong.harness.cli.short_help import add_short_help, is_short, short_help
-from gong.harness.errors import InputError as InputError, as_input_error
-from gong.harness.exit_codes import ExitCode as ExitCode, exit_code_of
-from gong.harness.formatting.terminal import echo
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
+lazy from gong.checker.support.spelling import suggestion
+lazy from gong.harness.cli.guesses import hint_for_command, hint_for_option
+lazy from gong.harness.errors import InputError as InputError, as_input_error
+lazy from gong.harness.exit_codes import ExitCode as ExitCode, exit_code_of
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.native_parts import pending_build
+lazy from gong.node.errors import ConfigError
+lazy from gong.node.tuning import tune_memory
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)
@@ -100,9 +104,6 @@ _IMPORTED_PERMANENTLY: Final = ("check", "verify", "convert", "search")
 
 
 def _tune_memory() -> None:
-    from gong.node.errors import ConfigError  # noqa: PLC0415 - most commands need neither
-    from gong.node.tuning import tune_memory  # noqa: PLC0415
-
     with as_input_error(ConfigError):
         tune_memory()
 
@@ -135,8 +136,6 @@ class _LazyGroup(click.Group):
                 ctx.exit()
             args = [*args[1:], "--help"]
         if args[0] not in _COMMANDS and not args[0].startswith("-") and not ctx.resilient_parsing:
-            from gong.checker.support.spelling import suggestion  # noqa: PLC0415 - slow to import
-
             hint = suggestion(args[0], _COMMANDS) or "; `gong -h` lists the commands"
             if known := hint_for_command(args[0]):
                 hint = f"; {known}"
@@ -168,11 +167,8 @@ def group() -> None:
 @click.pass_context
 def _advise_to_compile(ctx: click.Context, code: int | None) -> int | None:
     """This follows the result, so that an error in the input remains the only line."""
-    if ctx.invoked_subcommand in _FASTER_IF_NATIVE:
-        from gong.native_parts import pending_build  # noqa: PLC0415 - other commands do not need it
-
-        if command := pending_build():
-            echo(f"gong is much faster with its native parts; run `{command}` once.", err=True)
+    if ctx.invoked_subcommand in _FASTER_IF_NATIVE and (command := pending_build()):
+        echo(f"gong is much faster with its native parts; run `{command}` once.", err=True)
     return code
 
 
@@ -187,7 +183,10 @@ def main(arguments: list[str] | None = None) -> None:
             err=True,
         )
         sys.exit(ExitCode.WRONG_INPUT)
-    sys.exit(exit_code_of(partial(_perform, arguments)))
+    code = exit_code_of(partial(_perform, arguments))
+    if arguments is None:
+        gc.freeze()  # the interpreter would search all objects for cycles as it exits
+    sys.exit(code)
 
 
 def _import_permanently(command: str) -> None:

@@ -4,15 +4,17 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from gong.checker import Model, Undecided, Verdict
-from gong.checker.input.coverage import never_succeeded
-from gong.checker.input.guarantee_lists import holds
-from gong.checker.input.interpretation import interpreted
-from gong.checker.lint import hints_about, limits_of
-from gong.harness.cli.models import Specification
-from gong.harness.cli.not_checked import not_checked, not_checked_text
-from gong.history import History
-from gong.history.errors import Dropped
+lazy from gong.checker import Model, Undecided, Verdict
+lazy from gong.checker.input.coverage import never_succeeded
+lazy from gong.checker.input.guarantee_lists import holds
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.lint import hints_about, limits_of
+lazy from gong.harness.cli.models import Specification
+lazy from gong.harness.cli.not_checked import not_checked, not_checked_text
+lazy from gong.harness.timeline import timeline, warnings
+lazy from gong.history import History
+lazy from gong.history.errors import Dropped
+lazy from gong.history.formats.jepsen_store import recorded_test
 
 
 class Remarks(NamedTuple):
@@ -69,8 +71,6 @@ def remarks_on(verdict: Verdict, history: History, specified: Specification) -> 
         return Remarks([*shown, *hints, *of_reader])
     routine = [*hints, *of_reader]
     if history.annotations:
-        from gong.harness.timeline import timeline, warnings  # noqa: PLC0415 - only with faults
-
         history = interpreted(history, model)
         usual = {*warnings.routine_notes(timeline.Timeline(history))}
         for note in warnings.fault_warnings(history):
@@ -97,8 +97,6 @@ def _stored_verdict(
 ) -> dict[str, Any] | None:
     if not history.is_of_jepsen_run:
         return None
-    from gong.history.formats.jepsen_store import recorded_test  # noqa: PLC0415 - only for a run
-
     test = specified.inference.test if specified.inference else recorded_test(history.source)
     if test.verdict is None:
         return None

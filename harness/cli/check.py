@@ -6,27 +6,13 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Any, Final, NamedTuple
+lazy import json
 
 import click
 
-from gong.bugs import surviving
-from gong.checker import (
-    ENGINES,
-    Budget,
-    GuaranteeModel,
-    Model,
-    OperationError,
-)
-from gong.checker.budget import default_memory_limit_mb
-from gong.checker.linearizability.shrink.explaining import Explaining
-from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.common_options import (
-    list_option,
-    notes_option,
-    print_notes,
-    single_option,
-)
-from gong.harness.cli.file_check import INTERRUPTED, Checked, check_files, without_history
+from gong.checker import ENGINES, Budget, GuaranteeModel, Model, OperationError
+from gong.harness.cli import ExitCode, InputError, stores
+from gong.harness.cli.common_options import list_option, notes_option, print_notes, single_option
 from gong.harness.cli.files import (
     FIELDS,
     KEY_FIELDS,
@@ -42,14 +28,24 @@ from gong.harness.cli.files import (
     offering_reader,
     reader_file,
 )
-from gong.harness.cli.models import Specification, named_model, specification
 from gong.harness.cli.numbers import POSITIVE, SECONDS, Seconds
-from gong.harness.cli.outcome import Acceptance
 from gong.harness.cli.scheduler import connect, portable_name, scheduler_options
-from gong.harness.cli.stored_run import with_run_result
-from gong.harness.exit_codes import report_crash, show_input_error
-from gong.harness.formatting.terminal import echo
-from gong.history import History
+lazy from gong.bugs import surviving
+lazy from gong.checker.budget import default_memory_limit_mb
+lazy from gong.checker.linearizability.shrink.explaining import Explaining
+lazy from gong.checker.transactions.model import TransactionModel
+lazy from gong.harness.cli.check_on_workers import on_workers
+lazy from gong.harness.cli.file_check import INTERRUPTED, Checked, check_files, without_history
+lazy from gong.harness.cli.inferred import infer
+lazy from gong.harness.cli.models import Specification, named_model, specification
+lazy from gong.harness.cli.outcome import Acceptance
+lazy from gong.harness.cli.outputs import write_files
+lazy from gong.harness.cli.stored_run import with_run_result
+lazy from gong.harness.exit_codes import report_crash, show_input_error
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.history import History
+lazy from gong.history.formats.merge import span_of, spans_overlap
+lazy from gong.history.rich_values import canonical_text
 
 _EXIT_CODES: Final = {
     "passed": ExitCode.VALID,
@@ -65,7 +61,7 @@ _WORST_FIRST: Final = (
     ExitCode.VALID,
 )
 
-_Command = Callable[..., ExitCode]
+type _Command = Callable[..., ExitCode]
 
 _REGISTERS: Final = "txn-rw-register"
 
@@ -266,8 +262,6 @@ def command(
     )
     judge = options.checker()
     if not is_one and scheduler is not None:
-        from gong.harness.cli.check_on_workers import on_workers  # noqa: PLC0415 - if asked
-
         model_name = options.model_name
         options = options._replace(model_name=model_name and portable_name(model_name))
         options = options._replace(reader=options.reader and portable_name(options.reader))
@@ -387,8 +381,6 @@ class CheckOptions(NamedTuple):
         """Complete the options from the header or, if that names no model, from the operations."""
         header, inference = history.header, None
         if named is None and header.get("model") is None:
-            from gong.harness.cli.inferred import infer  # noqa: PLC0415 - only without a model
-
             inference = infer(
                 history,
                 source,
@@ -462,11 +454,8 @@ class CheckOptions(NamedTuple):
         model = judged.specification.model
         if self.trace_engines and isinstance(model, GuaranteeModel):
             echo(f"--trace-engines has no effect on the model {model.name}", err=True)
-        if self.passes_unproved:
-            from gong.checker.transactions.model import TransactionModel  # noqa: PLC0415 - if asked
-
-            if not isinstance(model, TransactionModel):
-                echo(f"--pass-if-no-anomaly has no effect on the model {model.name}", err=True)
+        if self.passes_unproved and not isinstance(model, TransactionModel):
+            echo(f"--pass-if-no-anomaly has no effect on the model {model.name}", err=True)
 
     def exit_code(self, judged: Checked) -> ExitCode:
         """Return the exit status for one history."""
@@ -483,8 +472,6 @@ def _write_files(
     """Write the certificate and the page. Ctrl-C leaves the exit status to the verdict."""
     if not judged.result.get("is_interrupted"):
         with suppress(KeyboardInterrupt):
-            from gong.harness.cli.outputs import write_files  # noqa: PLC0415 - if asked
-
             with surviving("write the files of the check"):
                 write_files(judged, report, files, *paths, reading=options.reading())
             return
@@ -496,8 +483,6 @@ def _report(
     options: CheckOptions, judge: Callable[..., Checked], file: str, *, announces: bool = False
 ) -> FileReport:
     """Check one of several files. A file that cannot be read does not affect the others."""
-    from gong.history.formats.merge import span_of  # noqa: PLC0415 - only for several files
-
     announce = (lambda line: echo(f"{file}: {line}")) if announces else None
     try:
         judged = judge([file], explaining=options.explaining(), announce=announce)
@@ -542,8 +527,6 @@ def refusal(file: str, why: InputError) -> FileReport:
 def _check_store(
     arguments: Sequence[str], options: CheckOptions, html_path: Path | None, *, is_json: bool
 ) -> ExitCode:
-    from gong.harness.cli import stores  # noqa: PLC0415 - it imports the whole harness
-
     files, skipped = stores.runs_of(arguments)
     keep_apart(files, {"--html": html_path})
     judge, reports = options.checker(), []
@@ -576,8 +559,6 @@ def _check_store(
 
 
 def _print_each(files: Sequence[str], reports: Iterable[FileReport], *, is_json: bool) -> ExitCode:
-    from gong.history.formats.merge import spans_overlap  # noqa: PLC0415 - as above
-
     results, codes, spans = [], set(), []
     for report in map(with_run_result, _until_interrupt(files, reports), files):
         results.append(report.result)
@@ -602,8 +583,4 @@ def _print_trace(line: str) -> None:
 
 
 def _print_json(result: dict[str, Any]) -> None:
-    import json  # noqa: PLC0415 - if asked
-
-    from gong.history.rich_values import canonical_text  # noqa: PLC0415
-
     echo(json.dumps(result, ensure_ascii=False, default=canonical_text))

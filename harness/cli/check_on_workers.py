@@ -10,12 +10,12 @@ from contextlib import redirect_stderr
 from itertools import islice
 from pathlib import Path
 
-from gong.harness.cli.files import STDIN, FileReport
-from gong.harness.concurrency.futures import result_of
-from gong.harness.errors import InputError, WorkLost
-from gong.harness.exit_codes import ExitCode
-from gong.harness.formatting.terminal import echo
-from gong.harness.workers.dask.workers import Workers
+lazy from gong.harness.cli.files import STDIN, FileReport
+lazy from gong.harness.concurrency.futures import result_of
+lazy from gong.harness.errors import InputError, WorkLost
+lazy from gong.harness.exit_codes import ExitCode
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.workers.dask.workers import Workers
 
 
 def on_workers(

@@ -7,9 +7,9 @@ from functools import partial
 from time import monotonic
 from typing import Final
 
-from gong.checker.budget import resident_mb
-from gong.checker.support.progress import Position, showing_suspicions, tracking
-from gong.harness.formatting.terminal import echo
+lazy from gong.checker.budget import resident_mb
+lazy from gong.checker.support.progress import Position, showing_suspicions, tracking
+lazy from gong.harness.formatting.terminal import echo
 
 _FIRST_WAIT_S: Final = 5.0
 _WAIT_MAX_S: Final = 60.0

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import click
 
-from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import visible
 
 
 class OneSpelling(click.Option):
@@ -67,8 +68,6 @@ def is_verbose() -> bool:
 def print_notes(name: str, notes: Sequence[str], routine: Sequence[str]) -> None:
     """Print the notes about a history, and with `--verbose` also the routine ones."""
     for note in (*notes, *(routine if is_verbose() else ())):
-        from gong.harness.formatting.text import visible  # noqa: PLC0415 - slow to import
-
         echo(visible(f"{name}: note: {note}"), err=True)
 
 

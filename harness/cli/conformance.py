@@ -14,17 +14,17 @@ import msgspec
 import trio
 from click.core import ParameterSource
 
-from gong.harness.adapters.catalogue import MAELSTROM_TEST
-from gong.harness.cli import ExitCode, InputError
-from gong.harness.cluster.interface import System
-from gong.harness.cluster.network.opening import Kind
-from gong.harness.concurrency.interrupts import until_signal
-from gong.harness.conformance.rules import NO_NODES, Finding, examine
-from gong.harness.formatting.terminal import echo
-from gong.harness.planning.options import OPTIONS
-from gong.harness.run.factories.adapter import Adapted
-from gong.harness.run.preparation import prepare
-from gong.node.runtime.nursery import bare_errors
+lazy from gong.harness.adapters.catalogue import MAELSTROM_TEST
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.cluster.interface import System
+lazy from gong.harness.cluster.network.opening import Kind
+lazy from gong.harness.concurrency.interrupts import until_signal
+lazy from gong.harness.conformance.rules import NO_NODES, Finding, examine
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.planning.options import OPTIONS
+lazy from gong.harness.run.factories.adapter import Adapted
+lazy from gong.harness.run.preparation import prepare
+lazy from gong.node.runtime.nursery import bare_errors
 
 _OF_SYSTEM: Final = ("test", "system", "nodes", "network")
 _TAKEN: Final = {*_OF_SYSTEM, "file", "conformance", "out", "as_json"}

@@ -9,10 +9,7 @@ from typing import BinaryIO, Final
 import click
 from msgspec.structs import replace
 
-from gong.checker.answers import is_number, reports_failure
-from gong.checker.input.beginning import place_of
 from gong.checker.support.garbage import without_gc
-from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import (
     FIELDS,
     KEY_FIELDS,
@@ -26,21 +23,24 @@ from gong.harness.cli.files import (
     load_history,
     reader_file,
 )
-from gong.harness.formatting.terminal import echo
-from gong.history import History, HistoryError, Operation, Outcome
-from gong.history.errors import NilAfterWrite
-from gong.history.files.atomic_file import written_whole
-from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.formats import cbor, jepsen_edn, jsonl as gong, operations as finished
-from gong.history.formats.jepsen import is_nil_unknown, number_twice, reports_written_value
-from gong.history.formats.saving import with_json_values, write
-from gong.history.history import Completion
-from gong.history.marks import Marks, marks_of
-from gong.history.operation import is_log_transaction
-from gong.history.schema.fields import describe_fields as listed, plain
-from gong.history.schema.header import DEADLINE, facts_in
-from gong.history.schema.readings import for_any_model
-from gong.history.values import check_value
+lazy from gong.checker.answers import is_number, reports_failure
+lazy from gong.checker.input.beginning import place_of
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.history import History, HistoryError, Operation, Outcome
+lazy from gong.history.errors import NilAfterWrite
+lazy from gong.history.files.atomic_file import written_whole
+lazy from gong.history.files.opening import CBOR_SUFFIX
+lazy from gong.history.formats.jepsen import is_nil_unknown, number_twice, reports_written_value
+lazy from gong.history.formats.saving import with_json_values, write
+lazy from gong.history.history import Completion
+lazy from gong.history.marks import Marks, marks_of
+lazy from gong.history.operation import is_log_transaction
+lazy from gong.history.schema.fields import describe_fields as listed, plain
+lazy from gong.history.schema.header import DEADLINE, facts_in
+lazy from gong.history.schema.readings import for_any_model
+lazy from gong.history.values import check_value
 
 _TARGETS: Final = (gong.FORMAT, finished.NAME, jepsen_edn.NAME, cbor.NAME)
 

@@ -12,15 +12,15 @@ from typing import Final
 import click
 import msgspec
 
-from gong.harness.adapters.catalogue import built_in_adapters
 from gong.harness.cluster.clocks import offsets
-from gong.harness.cluster.disk import mount
 from gong.harness.cluster.network import namespaces
-from gong.harness.containers.images import cache as image_cache
-from gong.harness.containers.images.suppliers import installed_engines
-from gong.harness.formatting.terminal import echo
 from gong.harness.virtual import supervisor
-from gong.native_parts import missing_parts, path_of
+lazy from gong.harness.adapters.catalogue import built_in_adapters
+lazy from gong.harness.cluster.disk import mount
+lazy from gong.harness.containers.images import cache as image_cache
+lazy from gong.harness.containers.images.suppliers import installed_engines
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.native_parts import missing_parts, path_of
 
 _EPILOG = """\b
 Example:

@@ -10,15 +10,15 @@ from typing import Any, Final
 import click
 import msgspec
 
-from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option
 from gong.harness.cli.numbers import SECONDS
-from gong.harness.concurrency.futures import processors
-from gong.harness.diagnosis.story import Story
-from gong.harness.formatting.terminal import echo
-from gong.harness.formatting.text import visible
-from gong.harness.report.explained import Branching
-from gong.harness.shrink.branching import explain
+lazy from gong.harness.cli import ExitCode
+lazy from gong.harness.concurrency.futures import processors
+lazy from gong.harness.diagnosis.story import Story
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.report.explained import Branching
+lazy from gong.harness.shrink.branching import explain
 
 _EPILOG = """\b
 Example:

@@ -8,8 +8,10 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from gong.bugs import noting_bugs, surviving
-from gong.checker import (
+from gong.checker.support.garbage import without_gc
+from gong.harness.cli.caveats import Remarks, add_remarks, caveats_of, explaining_lack, remarks_on
+lazy from gong.bugs import noting_bugs, surviving
+lazy from gong.checker import (
     Budget,
     CheckerError,
     GuaranteeModel,
@@ -21,30 +23,33 @@ from gong.checker import (
     Valid,
     Verdict,
     peak_resident_mb,
+    with_weaker_orders,
 )
-from gong.checker.budget import Meter, meter_since
-from gong.checker.formal import case_of, check
-from gong.checker.input.faithful import trusting_recorder_of
-from gong.checker.input.guarantee_lists import OUTCOMES, holds, next_verdict, worst
-from gong.checker.input.keys import with_keys_for
-from gong.checker.linearizability.shrink.explaining import Explaining, explaining_with
-from gong.checker.pipeline import questioning
-from gong.checker.stages.engines import tracing
-from gong.checker.stages.explanation import with_counts
-from gong.checker.support.garbage import without_gc
-from gong.checker.verdict import formal_verdict
-from gong.findings import Kind
-from gong.harness.cli.caveats import Remarks, add_remarks, caveats_of, explaining_lack, remarks_on
-from gong.harness.cli.check_progress import showing_progress
-from gong.harness.cli.models import Specification, initial_value, reporting_errors_of
-from gong.harness.cli.not_checked import with_ignored_fields
-from gong.harness.cli.outcome import Acceptance, outcome_fields
-from gong.harness.cli.verdict_text import as_json, headline, in_words
-from gong.harness.errors import as_input_error
-from gong.history import History
-from gong.history.errors import OF_TORN_END
-from gong.history.memory import MemoryLimitReached, memory_limited
-from gong.history.python_calls import UNRECORDED
+lazy from gong.checker.budget import Meter, meter_since
+lazy from gong.checker.follow_up.other_keys import with_violated_keys
+lazy from gong.checker.follow_up.time_allowance import one_pass
+lazy from gong.checker.formal import case_of, check
+lazy from gong.checker.input.faithful import trusting_recorder_of
+lazy from gong.checker.input.guarantee_lists import OUTCOMES, holds, next_verdict, worst
+lazy from gong.checker.input.keys import with_keys_for
+lazy from gong.checker.linearizability.shrink.explaining import Explaining, explaining_with
+lazy from gong.checker.pipeline import questioning
+lazy from gong.checker.stages.engines import tracing
+lazy from gong.checker.stages.explanation import with_counts
+lazy from gong.checker.verdict import formal_verdict
+lazy from gong.findings import Kind
+lazy from gong.harness.cli.check_progress import showing_progress
+lazy from gong.harness.cli.models import Specification, initial_value, reporting_errors_of
+lazy from gong.harness.cli.not_checked import with_ignored_fields
+lazy from gong.harness.cli.outcome import Acceptance, outcome_fields
+lazy from gong.harness.cli.review import assumed_promise, doubt_about_pass, review
+lazy from gong.harness.cli.verdict_text import as_json, headline, in_words
+lazy from gong.harness.errors import as_input_error
+lazy from gong.harness.timeline.fault_context import with_faults
+lazy from gong.history import History
+lazy from gong.history.errors import OF_TORN_END
+lazy from gong.history.memory import MemoryLimitReached, memory_limited
+lazy from gong.history.python_calls import UNRECORDED
 
 INTERRUPTED: Final = "Ctrl-C ended the check"
 
@@ -249,15 +254,11 @@ def _reviewed(
 ) -> tuple[Verdict, Specification, dict[str, Any]]:
     """Question a verdict. Return the final one, what it is about, and fields for `--json`."""
     notes = [str(specified.inference)] if specified.inference else []
-    if specified.inference and isinstance(verdict, Linearizable | Valid):
-        from gong.harness.cli.review import doubt_about_pass  # noqa: PLC0415 - only without a model
-
-        if doubt := doubt_about_pass(specified):
-            verdict = Undecided(doubt, verdict.statistics, doubt=Kind.INFERRED_MODEL)
+    is_inferred_pass = specified.inference and isinstance(verdict, Linearizable | Valid)
+    if is_inferred_pass and (doubt := doubt_about_pass(specified)):
+        verdict = Undecided(doubt, verdict.statistics, doubt=Kind.INFERRED_MODEL)
     if not isinstance(verdict, NotLinearizable | Invalid):
         return verdict, specified, {"notes": notes}
-    from gong.harness.cli.review import review  # noqa: PLC0415 - only for a violation
-
     deadline = budget.time_limit_s and started + budget.time_limit_s
     found = review(verdict, history, specified, Meter(budget, deadline=deadline), **options)
     fields: dict[str, Any] = {"notes": notes}
@@ -348,10 +349,6 @@ def _with_extent(
     """Add how many keys have a violation, and whether a weaker guarantee holds."""
     if not isinstance(verdict, NotLinearizable) or verdict.assumptions:
         return verdict
-    from gong.checker import with_weaker_orders  # noqa: PLC0415 - only for a violation
-    from gong.checker.follow_up.other_keys import with_violated_keys  # noqa: PLC0415
-    from gong.checker.follow_up.time_allowance import one_pass  # noqa: PLC0415
-
     model, consistency, operations = specified.model, specified.consistency, history.operations
     if consistency == "linearizable":  # under the other conditions, keys are not independent
         budget = meter.as_budget()
@@ -365,8 +362,6 @@ def _with_extent(
 def _assumed_promise(verdict: Verdict, specified: Specification) -> list[str]:
     if not (specified.inference and isinstance(verdict, NotLinearizable)):
         return []
-    from gong.harness.cli.review import assumed_promise  # noqa: PLC0415 - only for a violation
-
     return assumed_promise(verdict, specified)
 
 
@@ -375,8 +370,6 @@ def _with_context(
 ) -> Verdict:
     if not isinstance(verdict, NotLinearizable | Invalid):
         return verdict
-    from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415 - only if needed
-
     return with_faults(
         with_ignored_fields(verdict, history),
         history,

@@ -12,12 +12,15 @@ from typing import Any, Final, NamedTuple
 
 import click
 
-from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import single_option
-from gong.harness.errors import as_input_error
 from gong.history import FORMAT_NAMES, History, HistoryError, load
-from gong.history.files.directories import HISTORY_NAMES, history_in
-from gong.history.files.opening import Source
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.cli.readers import load_with
+lazy from gong.harness.cli.skeleton import skeleton_for
+lazy from gong.harness.errors import as_input_error
+lazy from gong.history.files.directories import HISTORY_NAMES, history_in
+lazy from gong.history.files.opening import Source
+lazy from gong.history.formats import etcd
 
 STDIN: Final = "-"
 _LATEST: Final = "runs/latest"
@@ -49,8 +52,6 @@ class HistoryFile(click.Path):
             return name
         held = history_in(Path(name))
         if held is None:
-            from gong.history.formats import etcd  # noqa: PLC0415 - rarely needed
-
             if etcd.is_report(Path(name)):
                 return name
             known = " or ".join(HISTORY_NAMES)
@@ -62,8 +63,6 @@ def is_store(name: str) -> bool:
     """Return whether an argument is a directory that can only hold runs, as it is no run itself."""
     if name == STDIN or not Path(name).is_dir() or history_in(Path(name)) is not None:
         return False
-    from gong.history.formats import etcd  # noqa: PLC0415 - rarely needed
-
     return not etcd.is_report(Path(name))
 
 
@@ -172,8 +171,6 @@ def load_history(
     rules = dict(rule.split("=", 1) for rule in fields)
     loading = partial(load, format=format_name, keyed=keyed, key_fields=key_fields, fields=rules)
     if reader is not None:
-        from gong.harness.cli.readers import load_with  # noqa: PLC0415 - if asked
-
         return load_with(reader, names, loading)
     sources = source_of(names) if isinstance(names, str) else [source_of(name) for name in names]
     files = [names] if isinstance(names, str) else names
@@ -191,8 +188,6 @@ def offering_reader(files: Sequence[str], cause: type[Exception]) -> Iterator[No
         shared = context.meta if context else {}
         if not isinstance(error.__cause__, cause) or _OFFERED in shared:
             raise
-        from gong.harness.cli.skeleton import skeleton_for  # noqa: PLC0415 - only for a refusal
-
         model = context.params.get("model_name") if context else None
         if skeleton := skeleton_for(files[0], was_loaded=cause is not HistoryError, model=model):
             shared[_OFFERED] = True

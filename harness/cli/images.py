@@ -3,12 +3,12 @@
 import click
 import msgspec
 
-from gong.harness.containers.images import cache
-from gong.harness.errors import as_input_error
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.terminal import echo
-from gong.harness.formatting.text import short_id
-from gong.harness.run.set_up import cache as set_ups
+lazy from gong.harness.containers.images import cache
+lazy from gong.harness.errors import as_input_error
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import short_id
+lazy from gong.harness.run.set_up import cache as set_ups
 
 _EPILOG = """\b
 Example:

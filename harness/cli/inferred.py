@@ -6,20 +6,21 @@ from typing import Final
 
 import click
 
-from gong.checker import (
+lazy from gong.checker import (
     CheckerError,
     OperationError,
     UnsupportedError,
     find_model,
 )
-from gong.checker.input.guarantee_lists import guarantees
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.maelstrom import PROMISES
-from gong.harness.cli import InputError
-from gong.harness.cli.models import Inference, named_model
-from gong.harness.formatting.text import name_text
-from gong.history import History
-from gong.history.formats.jepsen_store import recorded_test
+lazy from gong.checker.inference.models import fitting_models
+lazy from gong.checker.input.guarantee_lists import guarantees
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.maelstrom import PROMISES
+lazy from gong.harness.cli import InputError
+lazy from gong.harness.cli.models import Inference, named_model
+lazy from gong.harness.formatting.text import name_text
+lazy from gong.history import History
+lazy from gong.history.formats.jepsen_store import recorded_test
 
 _NAMES_MAX: Final = 8
 
@@ -40,8 +41,6 @@ def infer(
     Raises:
         InputError: no model fits, or those that fit promise different things.
     """
-    from gong.checker.inference.models import fitting_models  # noqa: PLC0415 - it imports all models
-
     test = recorded_test(history.source)
     fit = fitting_models(history, test)
     names = ", ".join(map(name_text, sorted(fit.operations)[:_NAMES_MAX]))

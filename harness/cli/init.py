@@ -12,19 +12,19 @@ from typing import Any, Final
 import click
 import trio
 
-from gong.harness.cli import ExitCode, InputError
-from gong.harness.cluster.interface import System
-from gong.harness.concurrency.interrupts import until_signal
-from gong.harness.errors import StartError
-from gong.harness.first_test.command import Command
-from gong.harness.first_test.lessons import Lessons
-from gong.harness.first_test.probe import Exchange, TrialFailed
 from gong.harness.first_test.requests import CLIENTS, Requests
-from gong.harness.first_test.source import complete_test, skeleton
-from gong.harness.first_test.trial import Trial
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.terminal import echo
-from gong.node.runtime.nursery import bare_errors
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.cluster.interface import System
+lazy from gong.harness.concurrency.interrupts import until_signal
+lazy from gong.harness.errors import StartError
+lazy from gong.harness.first_test.command import Command
+lazy from gong.harness.first_test.lessons import Lessons
+lazy from gong.harness.first_test.probe import Exchange, TrialFailed
+lazy from gong.harness.first_test.source import complete_test, skeleton
+lazy from gong.harness.first_test.trial import Trial
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.node.runtime.nursery import bare_errors
 
 _EPILOG: Final = """\b
 Example:

@@ -8,16 +8,16 @@ from pathlib import Path
 
 import click
 
-from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.numbers import Seconds
-from gong.harness.concurrency.interrupts import Termination
-from gong.harness.errors import as_input_error
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.terminal import echo
-from gong.harness.formatting.text import visible
-from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.run.stored.replay import replay_notices
-from gong.harness.shrink.stopping import Stop, prepare_stop, replay_until
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.concurrency.interrupts import Termination
+lazy from gong.harness.errors import as_input_error
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.run.stored.directory import RunDirectory
+lazy from gong.harness.run.stored.replay import replay_notices
+lazy from gong.harness.shrink.stopping import Stop, prepare_stop, replay_until
 
 _EPILOG = """\b
 Examples:

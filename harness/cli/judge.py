@@ -10,28 +10,28 @@ from typing import Any, Final
 import click
 import msgspec
 
-from gong.conclusion import conclude
-from gong.findings import Finding, Kind, Level
-from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import is_verbose, verbose_option
 from gong.harness.cli.run_options import given_in, run_options
-from gong.harness.errors import InputError, as_input_error
-from gong.harness.formatting.terminal import echo
-from gong.harness.formatting.text import visible
-from gong.harness.planning.options import PartialOptions, partial_options, validate
-from gong.harness.run.display import summary
-from gong.harness.run.factories.from_options import load_system
-from gong.harness.run.observations import Observed
-from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import CODES, VIOLATED, RunResult
-from gong.harness.run.stored import observations
-from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.run.stored.masking import masked_result
-from gong.harness.run.stored.replay import code_named_by, project_of
-from gong.harness.run.supervised.inputs import import_path_of
-from gong.harness.run.user_tests.references import PYTEST
-from gong.harness.run.verdicts import judge_again
-from gong.history import HistoryError, load
+lazy from gong.conclusion import conclude
+lazy from gong.findings import Finding, Kind, Level
+lazy from gong.harness.cli import ExitCode
+lazy from gong.harness.errors import InputError, as_input_error
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.planning.options import PartialOptions, partial_options, validate
+lazy from gong.harness.run.display import summary
+lazy from gong.harness.run.factories.from_options import load_system
+lazy from gong.harness.run.observations import Observed
+lazy from gong.harness.run.preparation import PreparedRun
+lazy from gong.harness.run.result import CODES, VIOLATED, RunResult
+lazy from gong.harness.run.stored import observations
+lazy from gong.harness.run.stored.directory import RunDirectory
+lazy from gong.harness.run.stored.masking import masked_result
+lazy from gong.harness.run.stored.replay import code_named_by, project_of
+lazy from gong.harness.run.supervised.inputs import import_path_of
+lazy from gong.harness.run.user_tests.references import PYTEST
+lazy from gong.harness.run.verdicts import judge_again
+lazy from gong.history import HistoryError, load
 
 _EPILOG: Final = """\b
 Examples:

@@ -9,12 +9,12 @@ from typing import Final
 
 import click
 
-from gong.checker import find_model
-from gong.checker.models.by_name import BUILT_IN_NAMES
-from gong.harness.adapters.catalogue import MAELSTROM, OWN, built_in_adapters
-from gong.harness.faults.kinds import KINDS
-from gong.harness.formatting.terminal import echo
-from gong.harness.workloads.catalogue import WORKLOADS, find_workload
+lazy from gong.checker import find_model
+lazy from gong.checker.models.by_name import BUILT_IN_NAMES
+lazy from gong.harness.adapters.catalogue import MAELSTROM, OWN, built_in_adapters
+lazy from gong.harness.faults.kinds import KINDS
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.workloads.catalogue import WORKLOADS, find_workload
 
 _EPILOG = """\b
 Example:

@@ -8,24 +8,24 @@ from typing import Any, Final
 import click
 from click.core import ParameterSource
 
-from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import list_option, verbose_option
-from gong.harness.cli.maelstrom_options import read_settings
 from gong.harness.cli.numbers import NOT_NEGATIVE, SECONDS
-from gong.harness.cli.run import announce, perform_and_announce
 from gong.harness.cli.run_options import given_in, keep_option, run_options
 from gong.harness.cli.search import is_search, keep_if_asked, perform_search, search_options
-from gong.harness.faults.plan import Plan
-from gong.harness.formatting.terminal import echo
 from gong.harness.maelstrom.episodes import FAULTS
 from gong.harness.maelstrom.protocol.network import LATENCIES
 from gong.harness.maelstrom.protocol.settings import NODES_MAX
 from gong.harness.maelstrom.protocol.topologies import TOPOLOGIES
 from gong.harness.maelstrom.protocol.workloads import WORKLOADS
 from gong.harness.planning.options import OPTIONS, flags_of
-from gong.harness.run.launch import FinishedRun
-from gong.harness.run.preparation import as_replay, prepare
-from gong.harness.run.stored.directory import RunDirectory
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.cli.maelstrom_options import read_settings
+lazy from gong.harness.cli.run import announce, perform_and_announce
+lazy from gong.harness.faults.plan import Plan
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.run.launch import FinishedRun
+lazy from gong.harness.run.preparation import as_replay, prepare
+lazy from gong.harness.run.stored.directory import RunDirectory
 
 _OF_A_CHECK = (
     "program",

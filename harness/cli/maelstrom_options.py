@@ -7,14 +7,14 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.harness.adapters.catalogue import CLIENTS_PER_NODE
-from gong.harness.errors import InputError
-from gong.harness.faults.selection import ALL, SWARM
-from gong.harness.maelstrom.episodes import FAULTS, kinds_of
-from gong.harness.maelstrom.options import as_options, check_names, levels
-from gong.harness.maelstrom.protocol.adapter import Program
-from gong.harness.maelstrom.protocol.settings import DEFAULT_NODES, Settings
-from gong.harness.maelstrom.protocol.workloads import WORKLOADS, Binding
+lazy from gong.harness.adapters.catalogue import CLIENTS_PER_NODE
+lazy from gong.harness.errors import InputError
+lazy from gong.harness.faults.selection import ALL, SWARM
+lazy from gong.harness.maelstrom.episodes import FAULTS, kinds_of
+lazy from gong.harness.maelstrom.options import as_options, check_names, levels
+lazy from gong.harness.maelstrom.protocol.adapter import Program
+lazy from gong.harness.maelstrom.protocol.settings import DEFAULT_NODES, Settings
+lazy from gong.harness.maelstrom.protocol.workloads import WORKLOADS, Binding
 
 CLIENTS_MAX: Final = 1000
 _OF_SSH: Final = ("username", "password", "ssh_private_key", "strict_host_key_checking", "no_ssh")

@@ -4,23 +4,23 @@ import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import click
 import msgspec
 
-from gong.checker import CheckerError, Model, ModelError, UnsupportedError, find_model
-from gong.checker.input.guarantee_lists import guarantees
-from gong.checker.model import as_written
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES
-from gong.checker.support.user_code import described, place_in_user_code
-from gong.harness.cli import InputError
-from gong.harness.errors import as_input_error
-from gong.history.nesting import TOO_DEEP, is_too_deep
-
-if TYPE_CHECKING:
-    from gong.history.formats.jepsen_store import RecordedTest
+lazy from gong.checker import CheckerError, Model, ModelError, UnsupportedError, find_model
+lazy from gong.checker.input.guarantee_lists import guarantees
+lazy from gong.checker.model import as_written
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.support.user_code import described, place_in_user_code
+lazy from gong.harness.cli import InputError
+lazy from gong.harness.errors import as_input_error
+lazy from gong.history.formats.jepsen_store import RecordedTest
+lazy from gong.history.nesting import TOO_DEEP, is_too_deep
+lazy from gong.node.protocols import PROTOCOLS
 
 _SHOWN_MAX: Final = 60
 
@@ -136,8 +136,6 @@ def _promised(header: Mapping[str, Any]) -> str | None:
     """Return the guarantees that a header names, or that the protocol of gong's store has."""
     name, protocol = header.get("consistency"), header.get("protocol")
     if name is None and header.get("system") == "gong" and isinstance(protocol, str):
-        from gong.node.protocols import PROTOCOLS  # noqa: PLC0415 - only for gong's own store
-
         return PROTOCOLS[protocol].consistency if protocol in PROTOCOLS else None
     return None if name is None else str(name)
 
@@ -175,8 +173,6 @@ def reporting_errors_of(model: Model) -> Iterator[None]:
     except (Exception, SystemExit) as why:
         if is_built_in(model):
             raise
-        from gong.checker.models.classes.model import class_model  # noqa: PLC0415 - only for a user's model
-
         written = own.kind if (own := class_model(model)) else type(as_written(model))
         modules = {kind.__module__ for kind in written.__mro__[:-1]}
         modules = {

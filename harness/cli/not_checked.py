@@ -5,18 +5,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from gong.checker import Invalid, Model, NotLinearizable, Verdict
-from gong.checker.input.interpretation import interpreted
-from gong.checker.models.built_in import is_built_in
-from gong.checker.values import show
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.text import name_text
-from gong.history import History, HistoryError, Operation, Outcome
 from gong.history.clocks import BOOT
-from gong.history.columns import OUTCOMES
 from gong.history.marks import FLAGS
 from gong.history.operation import WITHOUT_ARGUMENT
 from gong.history.schema.fields import IGNORED, Record, describe_fields, plain
+lazy from gong.checker import Invalid, Model, NotLinearizable, Verdict
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.values import show
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.text import name_text
+lazy from gong.history import History, HistoryError, Operation, Outcome
+lazy from gong.history.columns import OUTCOMES
 
 _OWN_FORMATS: Final = (
     "gong", "operations", "json", "csv", "cbor", "porcupine", "porcupine-structs", "reader",

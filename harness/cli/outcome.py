@@ -4,12 +4,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any, Final, NamedTuple
 
-from gong.checker import CheckerError, Model, Undecided, Valid, Verdict
-from gong.checker.doubting.survey import with_valid_history
-from gong.checker.input.guarantee_lists import holds
-from gong.checker.known.conclusion import FLAG, Declared
-from gong.checker.stages.case import Case
-from gong.harness.errors import as_input_error
+lazy from gong.checker import CheckerError, Model, Undecided, Valid, Verdict
+lazy from gong.checker.doubting.survey import with_valid_history
+lazy from gong.checker.input.guarantee_lists import holds
+lazy from gong.checker.known.conclusion import FLAG, Declared
+lazy from gong.checker.stages.case import Case
+lazy from gong.harness.errors import as_input_error
 
 _WORST_FIRST: Final = ("failed", "undecided", "passed")
 

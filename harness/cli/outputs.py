@@ -6,15 +6,18 @@ from pathlib import Path
 
 from msgspec import UNSET
 
-from gong.checker.assumptions import Assumptions, flags_for
-from gong.checker.input.interpretation import interpreted
-from gong.harness.cli import InputError
-from gong.harness.cli.file_check import Checked
-from gong.harness.cli.files import FileReport
-from gong.harness.cli.models import Specification, initial_value
-from gong.harness.errors import as_input_error
-from gong.harness.formatting.terminal import echo
+lazy from gong.checker.assumptions import Assumptions, flags_for
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.verifier.certificate import CertificateError, certify, write
+lazy from gong.harness.cli import InputError
+lazy from gong.harness.cli.file_check import Checked
+lazy from gong.harness.cli.files import FileReport
+lazy from gong.harness.cli.models import Specification, initial_value
+lazy from gong.harness.errors import as_input_error
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.report import ReportError, write_history_report
 lazy from gong.harness.report.excerpt import Excerpt
+lazy from gong.harness.report.linearization import source_of
 
 
 def write_files(
@@ -42,12 +45,6 @@ def write_files(
 
 def _write_certificate(path: Path, judged: Checked, initial: str | None) -> None:
     """Write the certificate for a verdict, or print a notice if the verdict cannot be certified."""
-    from gong.checker.verifier.certificate import (  # noqa: PLC0415 - if asked
-        CertificateError,
-        certify,
-        write,
-    )
-
     history, verdict, result = judged.history, judged.verdict, judged.result
     try:
         certificate = certify(
@@ -77,9 +74,6 @@ def _write_html(
     excerpt: Excerpt | None,
 ) -> None:
     """Write a report of the history and its verdict."""
-    from gong.harness.report import ReportError, write_history_report  # noqa: PLC0415 - jinja2, if asked
-    from gong.harness.report.linearization import source_of  # noqa: PLC0415
-
     history, result = interpreted(judged.history, specified.model), judged.result
     again = ["gong", "check", *files, "--model", result["model"]]
     again += ["--together"] if len(files) > 1 else []

@@ -4,7 +4,7 @@ from typing import Any
 
 import click
 
-from gong.node.protocols import PROTOCOLS, UnknownProtocol, find_protocol
+lazy from gong.node.protocols import PROTOCOLS, UnknownProtocol, find_protocol
 
 
 class ProtocolName(click.ParamType[str]):

@@ -8,14 +8,14 @@ from operator import getitem
 from pathlib import Path
 from typing import Any
 
-from gong.history import HistoryError, Operation
-from gong.history.files.opening import opened
-from gong.history.formats.extra_fields import Place, place_of
-from gong.history.formats.own_records import records_in, watcher
-from gong.history.history import Omitted, Watch
-from gong.history.memory import MemoryLimitReached
-from gong.history.schema.fields import Record
-from gong.history.schema.header import Records
+lazy from gong.history import HistoryError, Operation
+lazy from gong.history.files.opening import opened
+lazy from gong.history.formats.extra_fields import Place, place_of
+lazy from gong.history.formats.own_records import records_in, watcher
+lazy from gong.history.history import Omitted, Watch
+lazy from gong.history.memory import MemoryLimitReached
+lazy from gong.history.schema.fields import Record
+lazy from gong.history.schema.header import Records
 
 _Path = tuple[Any, ...]
 

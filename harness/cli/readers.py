@@ -10,11 +10,11 @@ from pathlib import Path
 from types import ModuleType
 from typing import Final, cast
 
-from gong.checker.support.user_code import described, module_from_file, place_in_user_code
-from gong.harness.cli import InputError
-from gong.harness.cli.reader_usage import ObservedReader, ReaderError, running_reader
-from gong.harness.errors import as_input_error
-from gong.history import History, HistoryError
+lazy from gong.checker.support.user_code import described, module_from_file, place_in_user_code
+lazy from gong.harness.cli import InputError
+lazy from gong.harness.cli.reader_usage import ObservedReader, ReaderError, running_reader
+lazy from gong.harness.errors import as_input_error
+lazy from gong.history import History, HistoryError
 
 _STDIN: Final = {"-": "/dev/stdin"}
 """A reader gets a path, which it may pass to `open`."""

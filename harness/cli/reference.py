@@ -10,8 +10,8 @@ from typing import Final
 
 import click
 
-from gong.harness.cli import group
-from gong.harness.formatting.terminal import echo
+lazy from gong.harness.cli import group
+lazy from gong.harness.formatting.terminal import echo
 
 REGENERATE: Final = "python -m gong.harness.cli.reference > docs/commands.md"
 

@@ -8,26 +8,26 @@ from typing import Any
 import click
 
 from gong.checker.support.garbage import without_gc
-from gong.harness.cli import ExitCode, InputError, stores
 from gong.harness.cli.check import CheckOptions, history_options, quiet_report, refusal
 from gong.harness.cli.common_options import is_verbose, single_option
 from gong.harness.cli.files import STDIN, FileReport, HistoryFile, is_store, keep_apart, latest_run
-from gong.harness.cli.models import names_built_in_model
-from gong.harness.cli.outputs import write_files
 from gong.harness.cli.timeline_options import Declarations, timeline_options
-from gong.harness.errors import as_input_error
-from gong.harness.formatting.terminal import echo
-from gong.harness.formatting.text import visible
-from gong.harness.overview.page import write_overview
-from gong.harness.overview.scan import scan
-from gong.harness.report import ReportError, write_run_report
-from gong.harness.report.assembly import own_page
-from gong.harness.report.excerpt import Excerpt
-from gong.harness.report.history_page import write_report
-from gong.harness.timeline.timeline import Timeline
-from gong.harness.timeline.warnings import routine_notes
-from gong.history import History
-from gong.history.files.directories import history_in
+lazy from gong.harness.cli import ExitCode, InputError, stores
+lazy from gong.harness.cli.models import names_built_in_model
+lazy from gong.harness.cli.outputs import write_files
+lazy from gong.harness.errors import as_input_error
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.overview.page import write_overview
+lazy from gong.harness.overview.scan import scan
+lazy from gong.harness.report import ReportError, write_run_report
+lazy from gong.harness.report.assembly import own_page
+lazy from gong.harness.report.excerpt import Excerpt
+lazy from gong.harness.report.history_page import write_report
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.harness.timeline.warnings import routine_notes
+lazy from gong.history import History
+lazy from gong.history.files.directories import history_in
 
 _EPILOG = """\b
 Examples:

@@ -8,7 +8,8 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from gong.checker import (
+from gong.checker.budget import WORK_PER_S, Meter
+lazy from gong.checker import (
     Budget,
     CheckerError,
     Invalid,
@@ -19,18 +20,24 @@ from gong.checker import (
     Valid,
     Verdict,
 )
-from gong.checker.budget import WORK_PER_S, Meter
-from gong.checker.formal import case_of, check
-from gong.checker.inference.initial import EarlyValue, early_value, first_values, is_about_beginning
-from gong.checker.input.beginning import place_of
-from gong.checker.input.interpretation import interpreted
-from gong.checker.stages.case import Case
-from gong.checker.stages.readings import doubt_from
-from gong.checker.values import token
-from gong.harness.cli.inferred import as_arguments
-from gong.harness.cli.models import Specification, initial_value
-from gong.harness.formatting.text import name_text
-from gong.history import History, Outcome
+lazy from gong.checker.formal import case_of, check
+lazy from gong.checker.inference import doubts, readings
+lazy from gong.checker.inference.initial import (
+    EarlyValue,
+    early_value,
+    first_values,
+    is_about_beginning,
+)
+lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.stages.case import Case
+lazy from gong.checker.stages.readings import doubt_from
+lazy from gong.checker.transactions.results import Isolation
+lazy from gong.checker.values import token
+lazy from gong.harness.cli.inferred import as_arguments
+lazy from gong.harness.cli.models import Specification, initial_value
+lazy from gong.harness.formatting.text import name_text
+lazy from gong.history import History, Outcome
 
 _RECHECK_WORK: Final = 10 * WORK_PER_S
 """The work for the check with another initial value. A valid order is usually found with far less."""
@@ -93,8 +100,6 @@ def review(
                 found = each
     if inference is None or found.corrected is not None:
         return found
-    from gong.checker.inference import doubts  # noqa: PLC0415 - it imports the transactions
-
     doubt, judged = found.doubt, interpreted(history, specified.model)
     if not inference.is_recorded and specified.initial is None:
         doubt = doubt or doubts.doubt_about_workload(judged, specified.model, inference.test)
@@ -119,8 +124,6 @@ def _may_be_initial(verdict: NotLinearizable | Invalid) -> bool:
     """Spare most violations of transactions the pass over the history that looks for an initial value."""
     if isinstance(verdict, NotLinearizable):
         return True
-    from gong.checker.transactions.results import Isolation  # noqa: PLC0415 - slow to import
-
     return not isinstance(verdict.findings, Isolation) or "garbage-read" in verdict.findings.counts
 
 
@@ -156,8 +159,6 @@ def _doubt_about_reading(
     verdict: Verdict, history: History, specified: Specification, new_case: Callable[[], Case]
 ) -> str | None:
     """Return the commands for the other readings that fit the whole history, or None."""
-    from gong.checker.inference import readings  # noqa: PLC0415 - it imports more models
-
     assert specified.inference is not None
     model, test = specified.model, specified.inference.test
     arguments = history, model, test, partial(_command, specified)
@@ -205,8 +206,6 @@ def doubt_about_pass(specified: Specification) -> str | None:
     inference = specified.inference
     if inference is None or inference.is_recorded or not specified.is_guarantee_default:
         return None
-    from gong.checker.inference import doubts  # noqa: PLC0415 - it imports the transactions
-
     return doubts.doubt_about_pass(specified.model_name, specified.consistency, inference.test)
 
 

@@ -10,9 +10,7 @@ from typing import Any
 import click
 import msgspec
 
-from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import is_verbose, verbose_option
-from gong.harness.cli.conformance import check_conformance
 from gong.harness.cli.run_options import (
     ALL_OPTIONS,
     SectionedCommand,
@@ -21,15 +19,17 @@ from gong.harness.cli.run_options import (
     run_options,
 )
 from gong.harness.cli.search import is_search, keep_if_asked, perform_search, search_options
-from gong.harness.formatting.terminal import echo
-from gong.harness.planning.options import PartialOptions, partial_options
-from gong.harness.run.display import kept_cluster, summary
-from gong.harness.run.job import Job
-from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
-from gong.harness.run.preparation import PreparedRun, prepare_job
-from gong.harness.run.result import RunResult
-from gong.harness.run.stored.replay import project_of, replay_notices
-from gong.harness.run.supervised.inputs import import_path_of
+lazy from gong.harness.cli import ExitCode
+lazy from gong.harness.cli.conformance import check_conformance
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.planning.options import PartialOptions, partial_options
+lazy from gong.harness.run.display import kept_cluster, summary
+lazy from gong.harness.run.job import Job
+lazy from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
+lazy from gong.harness.run.preparation import PreparedRun, prepare_job
+lazy from gong.harness.run.result import RunResult
+lazy from gong.harness.run.stored.replay import project_of, replay_notices
+lazy from gong.harness.run.supervised.inputs import import_path_of
 
 _EXAMPLES = """\b
 Examples:

@@ -9,10 +9,6 @@ from typing import Any, Final, Literal, get_args, get_origin
 import click
 from click.core import ParameterSource
 
-from gong.harness.cli.common_options import OneSpelling, list_option
-from gong.harness.cli.numbers import POSITIVE, SECONDS
-from gong.harness.errors import InputError
-from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import (
     COMMON,
     OPTIONS,
@@ -23,6 +19,10 @@ from gong.harness.planning.options import (
     flags_of,
     partial_options,
 )
+lazy from gong.harness.cli.common_options import OneSpelling, list_option
+lazy from gong.harness.cli.numbers import POSITIVE, SECONDS
+lazy from gong.harness.errors import InputError
+lazy from gong.harness.formatting.terminal import echo
 
 _FIRST: Final = (
     *("system", "workload", "faults", "nodes", "clients", "time_limit_s", "seed"),

@@ -8,9 +8,10 @@ from typing import Any
 
 import click
 
-from gong.extras import install_command
-from gong.harness.errors import InputError
-lazy from gong.harness.workers.dask.workers import Workers
+lazy from gong.extras import install_command
+lazy from gong.harness.errors import InputError
+lazy from gong.harness.workers.dask.files import portable
+lazy from gong.harness.workers.dask.workers import Workers, open_workers
 
 
 def scheduler_options[Command: Callable[..., Any]](command: Command) -> Command:
@@ -43,8 +44,6 @@ def _require_scheduler(
 
 def portable_name(name: str) -> str:
     """Return the name of a system or a model with paths that are valid on the workers."""
-    from gong.harness.workers.dask.files import portable  # noqa: PLC0415 - slow to import
-
     return portable(name)[0]
 
 
@@ -54,7 +53,4 @@ def connect(
     """Connect to the workers, with the code of the named systems, models or protocols."""
     if find_spec("distributed") is None:
         raise InputError(f"--scheduler needs Dask: {install_command('dask')}")
-    from gong.harness.workers.dask.files import portable  # noqa: PLC0415 - optional, and slow to import
-    from gong.harness.workers.dask.workers import open_workers  # noqa: PLC0415
-
     return open_workers(address, [*send, *(file for name in names for file in portable(name)[1])])

@@ -12,31 +12,31 @@ import click
 import msgspec
 import trio
 
-from gong.harness.cli import ARGUMENTS
-from gong.harness.cli.common_options import is_verbose, jobs_option
-from gong.harness.cli.numbers import SECONDS
-from gong.harness.cli.scheduler import connect, scheduler_options
-from gong.harness.concurrency.futures import processors, result_of
-from gong.harness.exit_codes import ExitCode
-from gong.harness.formatting.terminal import echo
-from gong.harness.planning.options import OPTIONS, flags_of, partial_options
-from gong.harness.run.display import show_line, summary
-from gong.harness.run.job import Job
-from gong.harness.run.result import CODES
-from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.run.supervised.inputs import import_path_of
-from gong.harness.search.cpu_meter import CpuMeter
-from gong.harness.search.keeping import keep_failure
-from gong.harness.search.next_command import CommandLine
-from gong.harness.search.original import add_original
-from gong.harness.search.planning import check_of, try_check, try_out
-from gong.harness.search.retries import Retry
-from gong.harness.search.running import Search
-from gong.harness.search.stored import read_failures
-from gong.harness.search.tally import Tally
 from gong.harness.workers.local import reusing_workers, runs_being_checked
-from gong.harness.workers.on_cluster import names_in, portable_job
-from gong.harness.workers.placement import place_runs
+lazy from gong.harness.cli import ARGUMENTS
+lazy from gong.harness.cli.common_options import is_verbose, jobs_option
+lazy from gong.harness.cli.numbers import SECONDS
+lazy from gong.harness.cli.scheduler import connect, scheduler_options
+lazy from gong.harness.concurrency.futures import processors, result_of
+lazy from gong.harness.exit_codes import ExitCode
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.planning.options import OPTIONS, flags_of, partial_options
+lazy from gong.harness.run.display import show_line, summary
+lazy from gong.harness.run.job import Job
+lazy from gong.harness.run.result import CODES
+lazy from gong.harness.run.stored.directory import RunDirectory
+lazy from gong.harness.run.supervised.inputs import import_path_of
+lazy from gong.harness.search.cpu_meter import CpuMeter
+lazy from gong.harness.search.keeping import keep_failure
+lazy from gong.harness.search.next_command import CommandLine
+lazy from gong.harness.search.original import add_original
+lazy from gong.harness.search.planning import check_of, try_check, try_out
+lazy from gong.harness.search.retries import Retry
+lazy from gong.harness.search.running import Search
+lazy from gong.harness.search.stored import read_failures
+lazy from gong.harness.search.tally import Tally
+lazy from gong.harness.workers.on_cluster import names_in, portable_job
+lazy from gong.harness.workers.placement import place_runs
 
 _ONLY_FOR_A_SEARCH: Final = ("cpu", "jobs", "scheduler", "failures", "record", "keep_going")
 _NOT_FOR_A_SEARCH: Final = ("keep", "conformance", "test_count")

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import click
 
-from gong.harness.cli import ExitCode, InputError
-from gong.harness.concurrency.interrupts import Termination
-from gong.harness.formatting.terminal import echo
-from gong.harness.overview.server import HOST, OverviewServer
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.concurrency.interrupts import Termination
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.overview.server import HOST, OverviewServer
 
 _EPILOG = """\b
 Example:

@@ -7,9 +7,9 @@ from typing import Any, Final
 
 import click
 
-from gong.harness.cli import ExitCode, run
 from gong.harness.cli.common_options import OneSpelling
 from gong.harness.cli.numbers import SECONDS
+lazy from gong.harness.cli import ExitCode, run
 
 _SEARCH_EPILOG: Final = """\b
 Examples:

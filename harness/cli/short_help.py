@@ -6,7 +6,7 @@ from typing import Final
 
 import click
 
-from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.terminal import echo
 
 _COLUMNS: Final = 80
 _LINES: Final = 23

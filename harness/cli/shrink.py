@@ -9,22 +9,22 @@ from typing import Any
 import click
 import msgspec
 
-from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option, out_option
 from gong.harness.cli.numbers import SECONDS
-from gong.harness.concurrency.futures import processors
-from gong.harness.diagnosis.recurrence import Recurrence
-from gong.harness.faults.plan import Moment
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.terminal import echo
-from gong.harness.formatting.text import visible
-from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.search.keeping import keep_failure
-from gong.harness.search.recurring import measure_recurrence, store_recurrence
-from gong.harness.search.stored import read_failures
-from gong.harness.shrink.candidates import size_of
-from gong.harness.shrink.shrinking import shrink
 from gong.harness.workers.local import reusing_workers
+lazy from gong.harness.cli import ExitCode
+lazy from gong.harness.concurrency.futures import processors
+lazy from gong.harness.diagnosis.recurrence import Recurrence
+lazy from gong.harness.faults.plan import Moment
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.run.stored.directory import RunDirectory
+lazy from gong.harness.search.keeping import keep_failure
+lazy from gong.harness.search.recurring import measure_recurrence, store_recurrence
+lazy from gong.harness.search.stored import read_failures
+lazy from gong.harness.shrink.candidates import size_of
+lazy from gong.harness.shrink.shrinking import shrink
 
 _EPILOG = """\b
 Example:

@@ -12,16 +12,16 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES, find_model
-from gong.harness.cli.skeleton_fields import Layout
-from gong.harness.formatting.text import visible
-from gong.history import HistoryError
-from gong.history.files.opening import head_of, opened
-from gong.history.formats import recognise
-from gong.history.formats.extra_fields import is_known_field
-from gong.history.formats.own_records import records_in
-from gong.history.formats.reader import FIELDS
-from gong.history.schema.fields import IGNORED, Record, plain
+lazy from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES, find_model
+lazy from gong.harness.cli.skeleton_fields import Layout
+lazy from gong.harness.formatting.text import visible
+lazy from gong.history import HistoryError
+lazy from gong.history.files.opening import head_of, opened
+lazy from gong.history.formats import recognise
+lazy from gong.history.formats.extra_fields import is_known_field
+lazy from gong.history.formats.own_records import records_in
+lazy from gong.history.formats.reader import FIELDS
+lazy from gong.history.schema.fields import IGNORED, Record, plain
 
 _SAMPLE: Final = 5000
 """Enough records to show the rare operations too, in a fraction of a second."""

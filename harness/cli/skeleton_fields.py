@@ -8,13 +8,13 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any, Final
 
-from gong.checker.answers import reports_failure
-from gong.checker.input.suspect_answers import is_timeout, is_word
-from gong.history.event import KINDS
 from gong.history.operation import WITH_ARGUMENT, WITHOUT_ARGUMENT
 from gong.history.schema import fields
-from gong.history.schema.fields import Record, plain
-from gong.history.schema.kinds import meaning_of
+lazy from gong.checker.answers import reports_failure
+lazy from gong.checker.input.suspect_answers import is_timeout, is_word
+lazy from gong.history.event import KINDS
+lazy from gong.history.schema.fields import Record, plain
+lazy from gong.history.schema.kinds import meaning_of
 
 _Path = tuple[Any, ...]
 """The name of a field, or the names of an object and its field."""

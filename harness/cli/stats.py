@@ -11,7 +11,6 @@ import click
 import msgspec
 
 from gong.checker.support.garbage import without_gc
-from gong.command_line import SECONDS
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import file_option, is_verbose, single_option, verbose_option
 from gong.harness.cli.files import (
@@ -26,17 +25,20 @@ from gong.harness.cli.files import (
     load_history,
 )
 from gong.harness.cli.timeline_options import Declarations, timeline_options
-from gong.harness.errors import as_input_error
-from gong.harness.formatting.terminal import echo
-from gong.harness.formatting.text import visible
-from gong.harness.overview.histories import sources_of
-from gong.harness.stats.comparison import Group, caveats_of, groups_of
-from gong.harness.stats.limits import judge
-from gong.harness.stats.sources import Skipped, Source
 from gong.harness.stats.summary import NO_LIMITS, Limits, Measured, measure
-from gong.harness.stats.tables import difference_of
-from gong.harness.stats.terminal import lines_of
-from gong.history import History
+lazy from gong.command_line import SECONDS
+lazy from gong.harness.errors import as_input_error
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.overview.histories import sources_of
+lazy from gong.harness.report import ReportError
+lazy from gong.harness.report.stats_page import write_stats_page
+lazy from gong.harness.stats.comparison import Group, caveats_of, groups_of
+lazy from gong.harness.stats.limits import judge
+lazy from gong.harness.stats.sources import Skipped, Source
+lazy from gong.harness.stats.tables import difference_of
+lazy from gong.harness.stats.terminal import lines_of
+lazy from gong.history import History
 
 _EPILOG: Final = """\b
 Examples:
@@ -173,8 +175,5 @@ def stats_text(groups: Sequence[Group]) -> str:
 
 def write_html(page: Path, groups: Sequence[Group]) -> None:
     """Write the page with the plots. Raises InputError."""
-    from gong.harness.report import ReportError  # noqa: PLC0415 - jinja2, if asked
-    from gong.harness.report.stats_page import write_stats_page  # noqa: PLC0415
-
     with as_input_error(ReportError):
         write_stats_page(page, groups, caveats_of(groups))

@@ -5,10 +5,13 @@ from pathlib import Path
 from textwrap import indent
 from typing import Any, Final, NamedTuple
 
-from gong.findings import Column, Finding, Kind, Level, Outcome
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.files import FileReport, InRunDirectory
+lazy from gong.findings import Column, Finding, Kind, Level, Outcome
+lazy from gong.harness.cli.files import FileReport, InRunDirectory
+lazy from gong.harness.files import upgrade
+lazy from gong.harness.formatting.text import visible_lines
 lazy from gong.harness.run.result import RunResult
+lazy from gong.harness.run.stored.directory import RunDirectory
 
 _VIOLATION: Final = ("verdict", "consistency", "counterexample", "anomalies", "summary")
 """The fields of a stored result that describe a violation."""
@@ -33,8 +36,6 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
     # A model that gong has only guessed cannot refute the one with which the run was checked.
     if (run := _outcome_of(path, keeps_violation=report.result["is_model_inferred"])) is None:
         return report
-    from gong.harness.formatting.text import visible_lines  # noqa: PLC0415 - only for a run
-
     words = f"{visible_lines(run.headline)}\nThe history alone is {report.words}"
     result = report.result | {"run": {"outcome": run.outcome, "reason": run.reason}}
     if not (run.stands and isinstance(file, InRunDirectory)):
@@ -58,8 +59,6 @@ class _RunOutcome(NamedTuple):
 
 def _outcome_of(path: Path, *, keeps_violation: bool) -> _RunOutcome | None:
     """Read a run's result. Return None if it has passed."""
-    from gong.harness.run.stored.directory import RunDirectory  # noqa: PLC0415 - only for a run
-
     try:
         result = RunDirectory(path.parent).read_result()
     except InputError as why:
@@ -95,8 +94,6 @@ def _is_of_history(finding: Finding) -> bool:
 
 def _as_before_masking(report: FileReport, path: Path) -> FileReport:
     """Return the run's verdict if it has made the same check with the real values, and differs."""
-    from gong.harness.files import upgrade  # noqa: PLC0415 - only for a run
-
     try:
         stored, run = upgrade.read_result(path.parent), upgrade.read_description(path.parent)
     except InputError:

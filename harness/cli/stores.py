@@ -6,16 +6,16 @@ from pathlib import Path
 from typing import Any, Final
 
 from gong.harness.cli import ExitCode
-from gong.harness.cli.caveats import stored_verdict_text
-from gong.harness.cli.files import FileReport, HistoryFile
-from gong.harness.errors import as_input_error
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.text import value_text, visible
-from gong.harness.overview.histories import sources_of
-from gong.harness.overview.store_page import StoredVerdict, render_store
-from gong.harness.report import ReportError
-from gong.harness.report.assembly import write_page
-from gong.harness.stats.sources import Skipped, Source
+lazy from gong.harness.cli.caveats import stored_verdict_text
+lazy from gong.harness.cli.files import FileReport, HistoryFile
+lazy from gong.harness.errors import as_input_error
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.text import value_text, visible
+lazy from gong.harness.overview.histories import sources_of
+lazy from gong.harness.overview.store_page import StoredVerdict, render_store
+lazy from gong.harness.report import ReportError
+lazy from gong.harness.report.assembly import write_page
+lazy from gong.harness.stats.sources import Skipped, Source
 
 _OUTCOMES: Final = {
     ExitCode.NOT_VALID: "not valid",

@@ -10,32 +10,32 @@ import click
 import msgspec
 import trio
 
-from gong.bugs import surviving
-from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import OneSpelling, out_option
 from gong.harness.cli.numbers import SECONDS
-from gong.harness.cli.run_options import given_by, parser
 from gong.harness.cli.scheduler import connect, scheduler_options
-from gong.harness.cli.stats import measure_all, stats_text, write_html
-from gong.harness.concurrency.futures import result_of
-from gong.harness.errors import WorkLost, as_input_error
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.terminal import echo
-from gong.harness.overview.page import write_overview
 from gong.harness.planning.options import flags_of
-from gong.harness.report import ReportError
-from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare_job
-from gong.harness.run.result import CODES
-from gong.harness.stats.comparison import groups_of
-from gong.harness.suite.definition import ALIASES, Cell, read_definition
-from gong.harness.suite.execution import execute
-from gong.harness.suite.formats import as_junit, as_markdown, as_text, printable
-from gong.harness.suite.results import RunRecord
-from gong.harness.suite.store import SuiteDirectory, open_suite, prune_suites
 from gong.harness.workers.local import reusing_workers
-from gong.harness.workers.on_cluster import names_in, portable_job
-from gong.harness.workers.placement import place_runs
+lazy from gong.bugs import surviving
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.cli.run_options import given_by, parser
+lazy from gong.harness.cli.stats import measure_all, stats_text, write_html
+lazy from gong.harness.concurrency.futures import result_of
+lazy from gong.harness.errors import WorkLost, as_input_error
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.overview.page import write_overview
+lazy from gong.harness.report import ReportError
+lazy from gong.harness.run.job import Job
+lazy from gong.harness.run.preparation import prepare_job
+lazy from gong.harness.run.result import CODES
+lazy from gong.harness.stats.comparison import groups_of
+lazy from gong.harness.suite.definition import ALIASES, Cell, read_definition
+lazy from gong.harness.suite.execution import execute
+lazy from gong.harness.suite.formats import as_junit, as_markdown, as_text, printable
+lazy from gong.harness.suite.results import RunRecord
+lazy from gong.harness.suite.store import SuiteDirectory, open_suite, prune_suites
+lazy from gong.harness.workers.on_cluster import names_in, portable_job
+lazy from gong.harness.workers.placement import place_runs
 
 _NOT_FOR_CELLS: Final = ("seed", "out")
 _OUTPUT: Final = click.Path(dir_okay=False, writable=True, path_type=Path)

@@ -6,12 +6,12 @@ from typing import Any, Self
 
 import click
 
-from gong.harness.cli import InputError
-from gong.harness.cli.common_options import single_option
-from gong.harness.timeline.answers import ANSWERS
-from gong.harness.timeline.faults import PAIRS
-from gong.harness.timeline.units import UNITS, in_nanoseconds
-from gong.history import History
+lazy from gong.harness.cli import InputError
+lazy from gong.harness.cli.common_options import single_option
+lazy from gong.harness.timeline.answers import ANSWERS
+lazy from gong.harness.timeline.faults import PAIRS
+lazy from gong.harness.timeline.units import UNITS, in_nanoseconds
+lazy from gong.history import History
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from gong.checker import (
+lazy from gong.checker import (
     Counterexample,
     Invalid,
     Linearizable,
@@ -12,10 +12,11 @@ from gong.checker import (
     Valid,
     Verdict,
 )
-from gong.harness.formatting.plurals import violated_keys_text
-from gong.harness.formatting.verdict_json import as_json
-from gong.history import Operation
-from gong.plurals import count_of
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.harness.formatting.plurals import violated_keys_text
+lazy from gong.harness.formatting.verdict_json import as_json
+lazy from gong.history import Operation
+lazy from gong.plurals import count_of
 
 __all__ = ["as_json", "headline", "in_words"]
 
@@ -90,8 +91,6 @@ def _others_involved(found: Counterexample, operations: Sequence[Operation]) -> 
     culprit = operations[found.operation]
     near = sorted(others, key=lambda index: abs(index - culprit.index))[:_CONSIDERED_MAX]
     closest = sorted(near, key=lambda index: abs(operations[index].call - culprit.call))
-    from gong.checker.explain.wording.timeline import place  # noqa: PLC0415 - only for a violation
-
     places = [place(operations[index]) for index in sorted(closest[:_SHOWN_MAX])]
     if len(others) > _SHOWN_MAX:
         places.append(f"and {len(others) - _SHOWN_MAX} more (--json lists all of them)")

@@ -7,22 +7,8 @@ from typing import Final
 import click
 from msgspec import UNSET
 
-from gong.checker import CheckerError, Model, ModelError, find_model
-from gong.checker.input.keys import with_keys_for
-from gong.checker.models import trusted_files
-from gong.checker.models.by_name import ALIASES
 from gong.checker.support.garbage import without_gc
-from gong.checker.verifier.certificate import (
-    Certificate,
-    CertificateError,
-    CoreEvidence,
-    FactsEvidence,
-    OrderEvidence,
-    read,
-)
-from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, verify
-from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import single_option
 from gong.harness.cli.files import (
     FIELDS,
@@ -34,8 +20,22 @@ from gong.harness.cli.files import (
     keyed_option,
     load_history,
 )
-from gong.harness.cli.models import named_model, reporting_errors_of
-from gong.harness.formatting.terminal import echo
+lazy from gong.checker import CheckerError, Model, ModelError, find_model
+lazy from gong.checker.input.keys import with_keys_for
+lazy from gong.checker.models import trusted_files
+lazy from gong.checker.models.by_name import ALIASES
+lazy from gong.checker.verifier.certificate import (
+    Certificate,
+    CertificateError,
+    CoreEvidence,
+    FactsEvidence,
+    OrderEvidence,
+    read,
+)
+lazy from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
+lazy from gong.harness.cli import ExitCode, InputError
+lazy from gong.harness.cli.models import named_model, reporting_errors_of
+lazy from gong.harness.formatting.terminal import echo
 
 _EPILOG: Final = """\b
 Example:

@@ -4,6 +4,6 @@ Start with `interface`, which defines what an adapter implements. `nodes` starts
 servers, and `clients` records the operations of their clients.
 """
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 __getattr__ = submodules_of(__name__)

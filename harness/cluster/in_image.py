@@ -3,8 +3,6 @@
 `gong.harness.containers` does the work, and is imported only for a system that has an image.
 """
 
-# ruff: noqa: PLC0415
-
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -15,8 +13,8 @@ from typing import Final, NamedTuple
 
 from gong.harness.cluster.interface import Node, System
 from gong.harness.errors import InputError
-lazy from gong.harness.containers.images import Image
-lazy from gong.harness.containers.nodes import NodeContainers
+lazy from gong.harness.containers.images import Image, Wanted, find_images, source_of
+lazy from gong.harness.containers.nodes import NodeContainers, mount_containers
 
 OUTPUT: Final = Path("/.gong/output")
 """Where a container writes its assertions. It is the only part of the run's logs that it sees."""
@@ -45,8 +43,6 @@ class ContainerImage:
 
     def find(self, versions: Sequence[str]) -> dict[str, Image]:
         """Return the images of all versions, by their names. Raises InputError."""
-        from gong.harness.containers.images import Wanted, find_images, source_of
-
         if _VERSION in self.name and not versions:
             raise InputError(f"the image {self.name} needs the adapter's `versions`")
         wanted = [Wanted(self.name_for(str(each))) for each in versions or [""]]
@@ -68,8 +64,6 @@ def open_containers(
     """Mount the files of each node, if the adapter has an image. Raises StartError."""
     if (declared := image_of(system)) is None:
         return nullcontext()
-    from gong.harness.containers.nodes import mount_containers
-
     return mount_containers(declared, images, nodes, run)
 
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from inspect import ismethod
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import Any, Final, Protocol
 
 import trio
 
@@ -37,11 +37,8 @@ from gong.harness.errors import StartError
 from gong.harness.user_code import is_users, raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.native_parts import why_missing
-
-if TYPE_CHECKING:
-    from gong.harness.containers.instance import Instance
-    from gong.harness.containers.nodes import NodeContainers
-
+lazy from gong.harness.containers.instance import Instance
+lazy from gong.harness.containers.nodes import NodeContainers
 
 STOP_TIMEOUT_S: Final = 5.0
 _LOOK_AGAIN_S: Final = 0.01

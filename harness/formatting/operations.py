@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from gong.harness.formatting.text import name_text, value_text
-from gong.history import Operation, Outcome
+lazy from gong.harness.formatting.text import name_text, value_text
+lazy from gong.history import Operation, Outcome
 
 
 def label(operation: Operation) -> str:

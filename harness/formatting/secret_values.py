@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from typing import Any, Final
 from urllib.parse import quote, quote_plus, unquote
 
-from gong.harness.errors import InputError
+lazy from gong.harness.errors import InputError
 
 type Variable = tuple[str, str]
 """A name and a value."""

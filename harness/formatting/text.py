@@ -7,11 +7,12 @@ long value is truncated and labelled with its length.
 """
 
 from typing import Final
+lazy import json
 
 from msgspec import UNSET
 
-from gong.harness.formatting.terminal import COLOUR
-from gong.history.rich_values import canonical_text
+lazy from gong.harness.formatting.terminal import COLOUR
+lazy from gong.history.rich_values import canonical_text
 
 LENGTH_MAX: Final = 400
 """The maximum number of characters shown of one value.
@@ -23,8 +24,6 @@ Porcupine's reports can reach a gigabyte in that way (porcupine#20).
 
 def value_text(value: object) -> str:
     """Format a value as JSON, or in Python's notation if JSON cannot represent it."""
-    import json  # noqa: PLC0415 - a check that passes starts without it
-
     try:
         words = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     except TypeError, ValueError:

@@ -6,11 +6,11 @@ from typing import Any
 
 from msgspec import structs
 
-from gong.checker import Counterexample, Invalid, NotLinearizable, Undecided, Valid, Verdict
-from gong.checker.explain.explanation import TimelineStep
-from gong.checker.explain.hard_keys import HardKey
-from gong.history import Operation
-from gong.history.positions import line_in_file
+lazy from gong.checker import Counterexample, Invalid, NotLinearizable, Undecided, Valid, Verdict
+lazy from gong.checker.explain.explanation import TimelineStep
+lazy from gong.checker.explain.hard_keys import HardKey
+lazy from gong.history import Operation
+lazy from gong.history.positions import line_in_file
 
 
 def explanation_json(found: Counterexample) -> dict[str, Any]:

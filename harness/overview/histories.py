@@ -8,6 +8,7 @@ from typing import Final
 from gong.harness.stats.sources import Skipped, Source
 from gong.history.files.directories import history_in
 from gong.history.formats.jepsen_store import RUN_FILES, why_no_history
+lazy from gong.harness.overview.scan import scan
 
 _LINKS: Final = ("latest", "current")
 """Jepsen's links to a run. They become copies if a store is copied."""
@@ -57,8 +58,6 @@ def _without_copies(runs: list[Source | Skipped]) -> Iterator[Source | Skipped]:
 
 
 def _own_runs(root: Path) -> list[Source | Skipped]:
-    from gong.harness.overview.scan import scan  # noqa: PLC0415 - it imports the whole harness
-
     overview = scan(root)
     cells = {
         Path(path, f"cell-{number}"): cell.name

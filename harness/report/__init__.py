@@ -6,14 +6,11 @@ history file. The markup is in `templates`, and the scripts and styles are in `s
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import names_of
+from gong.packages import lazy_names, submodules_of
+lazy from gong.harness.report.assembly import ReportError as ReportError
+lazy from gong.harness.report.run import write_run_report as write_run_report
+lazy from gong.harness.report.stored import write_history_report as write_history_report
 
-if TYPE_CHECKING:
-    from gong.harness.report.assembly import ReportError as ReportError
-    from gong.harness.report.run import write_run_report as write_run_report
-    from gong.harness.report.stored import write_history_report as write_history_report
-else:  # the terminal's summary uses `coverage_table`, and should not wait for the templates
-    __getattr__, __dir__, __all__ = names_of(
-        __name__,
-        {"assembly": "ReportError", "run": "write_run_report", "stored": "write_history_report"},
-    )
+if not TYPE_CHECKING:
+    __getattr__ = submodules_of(__name__)
+    __all__ = [*lazy_names(globals())]  # noqa: PLE0604

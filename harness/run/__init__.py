@@ -7,7 +7,7 @@ interface that the runner drives, and `verdicts` decides what the run proved.
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

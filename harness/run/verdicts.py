@@ -69,6 +69,7 @@ from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.shard_summaries import shard_summaries
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History, load
+lazy from gong.harness.containers.checks import check_images
 
 
 def judge(
@@ -204,8 +205,6 @@ def _concluded(run: PreparedRun, ended: EndedRun, bugs: Sequence[Bug]) -> RunRes
             found += check(checked)
     with surviving("find out what the run has tested"):
         if run.system.images:
-            from gong.harness.containers.checks import check_images  # noqa: PLC0415 - few runs need it
-
             is_replay = observed.setting.original is not None
             found += check_images(run.system.images, is_replay=is_replay)
         found += check_judged(ended.history, verdict, known.account)

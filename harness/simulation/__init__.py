@@ -5,7 +5,7 @@ The simulation of gong's own replicas builds on this, and is in `gong.harness.st
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

@@ -21,23 +21,28 @@ first fixture that needs them).
 
 import sys
 from argparse import ArgumentTypeError
-from collections.abc import Awaitable, Callable, Generator, Iterator
+from collections.abc import Awaitable, Callable, Generator, Iterator, Sequence
 from contextlib import suppress
 from datetime import date
 from functools import partial
+from importlib.machinery import ModuleSpec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from types import ModuleType
+from typing import Any, Final
 from weakref import WeakKeyDictionary, WeakSet
 
 import pytest
+lazy from pluggy import Result
 
-if TYPE_CHECKING:
-    from pluggy import Result
-
-    from gong.harness.simulation.programs import Simulated, Simulation
-    from gong.harness.testing.evidence import Evidence
-    from gong.harness.testing.recording import SharedRecording
-    from gong.harness.testing.systems import Systems
+lazy from gong.checker.assertion import ConsistencyError
+lazy from gong.harness.simulation.programs import Hung, Simulated, Simulation, simulate
+lazy from gong.harness.simulation.programs.trace import Trace
+lazy from gong.harness.testing.errors import NotJudged, RunFailed
+lazy from gong.harness.testing.evidence import Evidence
+lazy from gong.harness.testing.failures import Failures, shown
+lazy from gong.harness.testing.recording import SharedRecording
+lazy from gong.harness.testing.supervised import stand_in_for
+lazy from gong.harness.testing.systems import Systems
 
 SEEDS: Final = 20
 
@@ -46,11 +51,32 @@ _EVENTS: Final = 40
 """The number of final events to show from a failed run."""
 
 _EVIDENCE: Final[WeakKeyDictionary[pytest.Item, Evidence]] = WeakKeyDictionary()
-"""What each running test has recorded. `Item.stash` would need pytest 7."""
+"""What each running test has recorded."""
 _RETURNED: Final[WeakSet[pytest.Item]] = WeakSet()
 """The tests whose function has just ended. Any other report of a call is that of a subtest."""
 _IN_TEARDOWN: Final[WeakKeyDictionary[pytest.Item, str]] = WeakKeyDictionary()
 """The remarks on each test that has passed only during its teardown."""
+
+
+class _WithoutRewriting:
+    """Finds gong's modules as if pytest were absent, so that their bytecode is used.
+
+    pytest would compile them anew, to rewrite the assertions in the whole package of a plugin.
+    """
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        if not name.startswith("gong."):
+            return None
+        others = (it for it in sys.meta_path if it is not self and not hasattr(it, "mark_rewrite"))
+        return next(filter(None, (it.find_spec(name, path, target) for it in others)), None)
+
+
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Keep pytest from compiling gong, which a `conftest.py` may import."""
+    sys.meta_path.insert(0, finder := _WithoutRewriting())
+    early_config.add_cleanup(partial(sys.meta_path.remove, finder))
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -109,8 +135,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
     yield
     for index, item in enumerate(items):
         if item.get_closest_marker(_VIRTUAL_TIME):
-            from gong.harness.testing.supervised import stand_in_for  # noqa: PLC0415 - see above
-
             items[index] = stand_in_for(item)
 
 
@@ -130,7 +154,6 @@ def system(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Systems]:
     """Start a system from its adapter, as in `system(Adapter, nodes=3)`, until the test ends."""
-    from gong.harness.testing.systems import Systems  # noqa: PLC0415 - see above
 
     def end_session(signal_name: str) -> None:
         # The test may catch the KeyboardInterrupt, or Trio may wrap it in an exception group.
@@ -160,9 +183,6 @@ def simulate_seeds(request: pytest.FixtureRequest) -> SimulateSeeds:
 
 def _evidence(test: pytest.Item) -> Evidence:
     """Return what this test has recorded so far."""
-    from gong.harness.testing.evidence import Evidence  # noqa: PLC0415 - see above
-    from gong.harness.testing.failures import Failures  # noqa: PLC0415
-
     if test not in _EVIDENCE:
         folder = Path(test.config.rootpath, test.config.getini("gong_failures"))
         _EVIDENCE[test] = Evidence(test.nodeid, Failures(folder))
@@ -209,10 +229,6 @@ def _finish(evidence: Evidence, *, has_failed: bool) -> str:
 
 
 def _failure_of(evidence: Evidence, judge: Callable[[], None]) -> str | None:
-    from gong.checker.assertion import ConsistencyError  # noqa: PLC0415 - see above
-    from gong.harness.testing.errors import NotJudged, RunFailed  # noqa: PLC0415
-    from gong.harness.testing.failures import shown  # noqa: PLC0415
-
     try:
         judge()
     except ConsistencyError as error:
@@ -261,8 +277,6 @@ def pytest_terminal_summary(
     folder = Path(config.rootpath, config.getini("gong_failures"))
     if not folder.is_dir():
         return
-    from gong.harness.testing.failures import Failures  # noqa: PLC0415 - see above
-
     failures = Failures(folder)
     for report in terminalreporter.getreports("passed"):
         path = failures.of(report.nodeid)
@@ -274,8 +288,6 @@ def pytest_terminal_summary(
 
 
 def _name_reports(evidence: Evidence, error: BaseException) -> None:
-    from gong.harness.testing.failures import shown  # noqa: PLC0415 - see above
-
     for report in evidence.explain(error):
         named = f"report: {shown(report)}"
         if named not in str(error):
@@ -321,8 +333,6 @@ class SimulateSeeds:
         seed: int,
         named: dict[str, Any],
     ) -> Simulated[Any]:
-        from gong.harness.simulation.programs import Hung, simulate  # noqa: PLC0415 - see above
-
         try:
             simulated = simulate(main, seed=seed, **named)
         except (Exception, Hung) as error:
@@ -340,9 +350,6 @@ def _last_events(
     main: Callable[[Simulation], Awaitable[Any]], seed: int, named: dict[str, Any]
 ) -> str:
     """Run the seed again with tracing, and format the last events."""
-    from gong.harness.simulation.programs import Hung, simulate  # noqa: PLC0415 - see above
-    from gong.harness.simulation.programs.trace import Trace  # noqa: PLC0415
-
     trace = named["trace"] = Trace(is_kept=True)
     try:
         simulate(main, seed=seed, **named)

@@ -8,7 +8,7 @@ lay all that out once, as a `table`, for `terminal` and for the pages in `gong.h
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

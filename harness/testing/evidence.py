@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import structs
 
@@ -37,10 +37,8 @@ from gong.harness.testing.failures import Failures, report_of, shown
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.timeline.fault_context import with_faults
 from gong.history import History, HistoryError, load
-
-if TYPE_CHECKING:  # the fixture `recording` must not import the runner
-    from gong.harness.run.launch import FinishedRun
-    from gong.harness.testing.verdict import ManualRun
+lazy from gong.harness.run.launch import FinishedRun
+lazy from gong.harness.testing.verdict import ManualRun
 
 LOOK_AGAIN: Final = Budget(time_limit_s=10)
 """The limit for incidental checks: of a test that failed for another reason, or of a history saved

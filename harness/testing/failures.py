@@ -30,6 +30,10 @@ from gong.harness.run.user_tests.references import UNNAMED, model_name
 from gong.history import History, Operation
 from gong.history.files.atomic_file import written_whole
 from gong.history.formats.saving import save
+lazy from gong.harness.formatting.verdict_json import as_json
+lazy from gong.harness.report import ReportError, write_history_report
+lazy from gong.harness.report.linearization import source_of
+lazy from gong.harness.timeline.fault_context import with_faults
 
 TESTS_MAX: Final = 50
 """The number of test folders to keep. Older ones are removed, so that a run in which every test
@@ -99,12 +103,6 @@ class Failures:
         Raises:
             OSError, ReportError: a file cannot be written.
         """
-        # Imported here because a test that only looks up seeds needs none of them.
-        from gong.harness.formatting.verdict_json import as_json  # noqa: PLC0415
-        from gong.harness.report import ReportError, write_history_report  # noqa: PLC0415
-        from gong.harness.report.linearization import source_of  # noqa: PLC0415
-        from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415
-
         self._make(path.parent)
         name = "MODEL" if model is None else model.name
         history = _history(operations, model_name(model) or UNNAMED)

@@ -8,9 +8,9 @@ from typing import Any, Final, Self
 from msgspec import UNSET
 
 from gong.checker.model import UNKNOWN, Action, Model, defines
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.by_name import BUILT_IN_NAMES
-from gong.history import MISMATCH, Fail, Ok, Operation, Outcome, Response
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.by_name import BUILT_IN_NAMES
+lazy from gong.history import MISMATCH, Fail, Ok, Operation, Outcome, Response
 
 TXN: Final = "txn"
 _READS: Final = frozenset({"contains", "final-read", "get", "peek", "range", "read", "watch"})

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from gong.harness.timeline.declared import CRASHES, PAUSES, family_of, words_of
-from gong.harness.timeline.results import by_node, keywords_in, processes_in
+lazy from gong.harness.timeline.results import by_node, keywords_in, processes_in
 
 _OPENING: Final = {
     **dict.fromkeys(CRASHES, "crash"),

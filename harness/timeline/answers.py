@@ -10,8 +10,8 @@ from enum import Enum, auto
 from functools import cache
 from typing import Final
 
-from gong.history import History, Operation, Outcome
 from gong.history.operation import TAKES, reports_empty
+lazy from gong.history import History, Operation, Outcome
 
 ANSWERS: Final = "answers"
 """The field of a history's header in which the user names further errors."""

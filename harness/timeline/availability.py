@@ -21,18 +21,6 @@ from math import inf
 from typing import Final, NamedTuple
 
 from gong.harness.timeline.access import TXN, Access
-from gong.harness.timeline.downtimes import Downtimes
-from gong.harness.timeline.failovers import Failover, failovers_of
-from gong.harness.timeline.load import Load
-from gong.harness.timeline.outages import Found, OutageSearch
-from gong.harness.timeline.parts import Parts
-from gong.harness.timeline.recoveries import Aftermath, aftermaths_of, recoveries_of, requests_met
-from gong.harness.timeline.responses import Responses
-from gong.harness.timeline.steps import OF_STEPS
-from gong.harness.timeline.successes import column_of, operations_at
-from gong.harness.timeline.suspects import Requests, Suspect, suspects_in
-from gong.harness.timeline.timeline import Timeline
-from gong.history import Operation, Outcome
 from gong.history.analysis import (
     NS_PER_S,
     UNAVAILABLE_S,
@@ -42,6 +30,23 @@ from gong.history.analysis import (
     Wait,
     waits_of,
 )
+lazy from gong.harness.timeline.downtimes import Downtimes
+lazy from gong.harness.timeline.failovers import Failover, failovers_of
+lazy from gong.harness.timeline.load import Load
+lazy from gong.harness.timeline.outages import Found, OutageSearch
+lazy from gong.harness.timeline.parts import Parts
+lazy from gong.harness.timeline.recoveries import (
+    Aftermath,
+    aftermaths_of,
+    recoveries_of,
+    requests_met,
+)
+lazy from gong.harness.timeline.responses import Responses
+lazy from gong.harness.timeline.steps import OF_STEPS
+lazy from gong.harness.timeline.successes import column_of, operations_at
+lazy from gong.harness.timeline.suspects import Requests, Suspect, suspects_in
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.history import Operation, Outcome
 
 KINDS: Final = {"reads": (Access.READ,), "writes": (Access.WRITE, Access.UNKNOWN)}
 """The kinds of operation whose outages are found separately."""

@@ -15,12 +15,12 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
-from gong.harness.formatting.text import detail_text, name_text
-from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
-from gong.harness.timeline.results import (
+lazy from gong.harness.formatting.text import detail_text, name_text
+lazy from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
+lazy from gong.harness.timeline.results import (
     Miss,
 )
-from gong.history import Event
+lazy from gong.history import Event
 
 LEADERS: Final = frozenset({"leader", "leader-change", "new-leader", "elected"})
 NO_LEADERS: Final = "no-leaders"

@@ -12,7 +12,7 @@ from pathlib import Path
 from traceback import format_exception
 from typing import Final
 
-from gong.history import Operation, Outcome
+lazy from gong.history import Operation, Outcome
 
 TRACEBACKS_FILE: Final = "errors.txt"
 GROUPS_MAX: Final = 100

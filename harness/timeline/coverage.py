@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from math import inf
 from typing import Final
 
-from gong.harness.timeline.bands import Leader, node_number
-from gong.harness.timeline.faults import Fault
-from gong.harness.timeline.successes import Successes
-from gong.history.analysis import NS_PER_S
+lazy from gong.harness.timeline.bands import Leader, node_number
+lazy from gong.harness.timeline.faults import Fault
+lazy from gong.harness.timeline.successes import Successes
+lazy from gong.history.analysis import NS_PER_S
 
 FAILOVER_S: Final = 10.0
 """A new leader is attributed to a fault until this long after the first write that follows its end, or

@@ -13,9 +13,9 @@ from math import inf
 from operator import and_, sub
 from typing import Final
 
-from gong.harness.timeline.clients import Sources
-from gong.history import Outcome
-from gong.history.analysis import Timings
+lazy from gong.harness.timeline.clients import Sources
+lazy from gong.history import Outcome
+lazy from gong.history.analysis import Timings
 
 
 class Downtimes:

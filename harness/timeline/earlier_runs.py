@@ -6,9 +6,9 @@ Nothing is added to a history, because a report would show that as something tha
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 
-from gong.harness.timeline.load import LOAD_ENDS, Load
-from gong.history import Event, History
-from gong.history.analysis import NS_PER_S, Timings
+lazy from gong.harness.timeline.load import LOAD_ENDS, Load
+lazy from gong.history import Event, History
+lazy from gong.history.analysis import NS_PER_S, Timings
 
 
 def has_ids(annotations: Iterable[Event]) -> bool:

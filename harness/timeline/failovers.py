@@ -17,15 +17,15 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec import structs
 
-from gong.harness.formatting.text import name_text
-from gong.harness.timeline.access import Access
-from gong.harness.timeline.bands import NUMBERED_SHARD, nodes_text
-from gong.harness.timeline.faults import Fault, LeaderLoss, cluster_size
-from gong.harness.timeline.load import Load
-from gong.harness.timeline.parts import Parts
-from gong.harness.timeline.rejoins import Rejoins
-from gong.harness.timeline.timeline import Timeline
-from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
+lazy from gong.harness.formatting.text import name_text
+lazy from gong.harness.timeline.access import Access
+lazy from gong.harness.timeline.bands import NUMBERED_SHARD, nodes_text
+lazy from gong.harness.timeline.faults import Fault, LeaderLoss, cluster_size
+lazy from gong.harness.timeline.load import Load
+lazy from gong.harness.timeline.parts import Parts
+lazy from gong.harness.timeline.rejoins import Rejoins
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
 
 _KILL_WAIT_S: Final = 9.999
 """For how long each kill of a leader waits for an election, less the error of rounding."""

@@ -6,22 +6,22 @@ from dataclasses import replace
 from math import inf
 from typing import Any, Final
 
-from gong.checker import Counterexample, Model, Verdict
-from gong.checker.budget import Meter
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.optional import optional
-from gong.checker.follow_up.before_faults import remark_on_beginning
-from gong.checker.follow_up.damage import with_damage, with_line
-from gong.checker.follow_up.final_reads import final_reads_of
-from gong.checker.follow_up.lost_writes import Recovery
-from gong.checker.follow_up.time_allowance import own_allowance
-from gong.harness.formatting.plurals import count_of, duration
-from gong.harness.timeline.bands import node_number
-from gong.harness.timeline.faults import Fault, separate_faults
-from gong.harness.timeline.timeline import Timeline
-from gong.harness.timeline.warnings import listed
-from gong.history import History, Operation, Outcome
-from gong.history.analysis import NS_PER_S
+lazy from gong.checker import Counterexample, Model, Verdict
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.optional import optional
+lazy from gong.checker.follow_up.before_faults import remark_on_beginning
+lazy from gong.checker.follow_up.damage import with_damage, with_line
+lazy from gong.checker.follow_up.final_reads import final_reads_of
+lazy from gong.checker.follow_up.lost_writes import Recovery
+lazy from gong.checker.follow_up.time_allowance import own_allowance
+lazy from gong.harness.formatting.plurals import count_of, duration
+lazy from gong.harness.timeline.bands import node_number
+lazy from gong.harness.timeline.faults import Fault, separate_faults
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.harness.timeline.warnings import listed
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.analysis import NS_PER_S
 
 LISTED_MAX: Final = 6
 """The number of faults that an explanation lists."""

@@ -12,12 +12,12 @@ from typing import Any, Final
 from msgspec import Struct, ValidationError, convert
 from msgspec.structs import asdict, replace
 
-from gong.harness.formatting.text import name_text, visible
-from gong.harness.timeline.bands import CLUSTER, Band, Faults, node_number, read_run
-from gong.harness.timeline.declared import Declared, declared_by, family_of, is_crash, is_pause
-from gong.harness.timeline.earlier_runs import has_ids
-from gong.harness.timeline.foreign_faults import read_faults
-from gong.history import Event, History, Invocation
+lazy from gong.harness.formatting.text import name_text, visible
+lazy from gong.harness.timeline.bands import CLUSTER, Band, Faults, node_number, read_run
+lazy from gong.harness.timeline.declared import Declared, declared_by, family_of, is_crash, is_pause
+lazy from gong.harness.timeline.earlier_runs import has_ids
+lazy from gong.harness.timeline.foreign_faults import read_faults
+lazy from gong.history import Event, History, Invocation
 
 CLIENTS: Final = "clients"
 """The end of a link at which the clients are."""

@@ -14,12 +14,12 @@ from math import inf
 from operator import not_, sub
 from typing import Final
 
-from gong.harness.timeline.availability import Availability, Service
-from gong.harness.timeline.earlier_runs import unrecorded_load
-from gong.harness.timeline.load import Load, load_of
-from gong.harness.timeline.timeline import Timeline
-from gong.history import Outcome
-from gong.history.analysis import (
+lazy from gong.harness.timeline.availability import Availability, Service
+lazy from gong.harness.timeline.earlier_runs import unrecorded_load
+lazy from gong.harness.timeline.load import Load, load_of
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.history import Outcome
+lazy from gong.history.analysis import (
     NS_PER_S,
     UNAVAILABLE_S,
     Counts,
@@ -28,7 +28,7 @@ from gong.history.analysis import (
     counts,
     latency_of,
 )
-from gong.history.columns import OUTCOMES
+lazy from gong.history.columns import OUTCOMES
 
 _Cell = tuple[str, str | None, int]
 """The name, the node and the index in `OUTCOMES` that some operations have in common."""

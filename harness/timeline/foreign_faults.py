@@ -20,16 +20,6 @@ from typing import Final
 
 from msgspec import UNSET, structs
 
-from gong.harness.formatting.text import detail_text
-from gong.harness.timeline.actions import (
-    Closing,
-    Opening,
-    Vocabulary,
-    is_fault,
-    meanings_of,
-    needs_nodes,
-    opening_of,
-)
 from gong.harness.timeline.bands import (
     CLUSTER,
     KEY_SHARDS,
@@ -44,8 +34,18 @@ from gong.harness.timeline.bands import (
     nodes_of,
     target_of,
 )
-from gong.harness.timeline.declared import words_of
-from gong.harness.timeline.results import (
+lazy from gong.harness.formatting.text import detail_text
+lazy from gong.harness.timeline.actions import (
+    Closing,
+    Opening,
+    Vocabulary,
+    is_fault,
+    meanings_of,
+    needs_nodes,
+    opening_of,
+)
+lazy from gong.harness.timeline.declared import words_of
+lazy from gong.harness.timeline.results import (
     Miss,
     by_node,
     is_node,
@@ -56,7 +56,7 @@ from gong.harness.timeline.results import (
     modernized,
     victims_in,
 )
-from gong.history import Event, Invocation
+lazy from gong.history import Event, Invocation
 
 Pairs = Mapping[str, str | None]
 """The name of the annotation that ends each fault, or None if the fault is a single action."""

@@ -2,8 +2,8 @@
 
 from typing import Final, NamedTuple, Self
 
-from gong.history import History
-from gong.history.analysis import NS_PER_S, Timings
+lazy from gong.history import History
+lazy from gong.history.analysis import NS_PER_S, Timings
 
 LOAD_ENDS: Final = "load-ends"
 """The annotation with which a run records that its clients send no more requests."""

@@ -18,8 +18,8 @@ from itertools import compress
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.harness.timeline.downtimes import Downtimes
-from gong.history.analysis import Wait
+lazy from gong.harness.timeline.downtimes import Downtimes
+lazy from gong.history.analysis import Wait
 
 _DOWN_MAX: Final = 2
 """How many nodes may seem to fail together. If a history names no nodes, each client stands for one,

@@ -5,16 +5,16 @@ from collections.abc import Collection, Hashable, Sequence
 from functools import cached_property
 from itertools import compress, count
 
-from gong.harness.timeline.access import TXN, Access
-from gong.harness.timeline.clients import Sources, clients_of
-from gong.harness.timeline.responses import Responses
-from gong.harness.timeline.shards import in_order, recorded_shards, shards_of
-from gong.harness.timeline.steps import Steps, steps_of
-from gong.harness.timeline.successes import arguments_at, column_of
-from gong.harness.timeline.suspects import Part
-from gong.harness.timeline.timeline import Timeline
-from gong.history import Outcome
-from gong.history.analysis import Timings
+lazy from gong.harness.timeline.access import TXN, Access
+lazy from gong.harness.timeline.clients import Sources, clients_of
+lazy from gong.harness.timeline.responses import Responses
+lazy from gong.harness.timeline.shards import in_order, recorded_shards, shards_of
+lazy from gong.harness.timeline.steps import Steps, steps_of
+lazy from gong.harness.timeline.successes import arguments_at, column_of
+lazy from gong.harness.timeline.suspects import Part
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.history import Outcome
+lazy from gong.history.analysis import Timings
 
 
 class Parts:

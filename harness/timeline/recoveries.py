@@ -6,8 +6,8 @@ from itertools import accumulate
 from math import inf
 from typing import NamedTuple
 
-from gong.harness.timeline.faults import Fault
-from gong.history.analysis import NS_PER_S, Timings, Wait
+lazy from gong.harness.timeline.faults import Fault
+lazy from gong.history.analysis import NS_PER_S, Timings, Wait
 
 
 def recoveries_of(

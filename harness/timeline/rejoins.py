@@ -9,13 +9,13 @@ from collections.abc import Iterator
 from functools import cached_property
 from math import inf
 
-from gong.harness.timeline.bands import node_number
-from gong.harness.timeline.faults import Fault, LeaderLoss
-from gong.harness.timeline.parts import Parts
-from gong.harness.timeline.timeline import Timeline
-from gong.history import Outcome
-from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
-from gong.history.columns import OUTCOMES
+lazy from gong.harness.timeline.bands import node_number
+lazy from gong.harness.timeline.faults import Fault, LeaderLoss
+lazy from gong.harness.timeline.parts import Parts
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.history import Outcome
+lazy from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
+lazy from gong.history.columns import OUTCOMES
 
 
 class Rejoins:

@@ -14,12 +14,12 @@ from functools import cached_property
 from itertools import compress, count
 from typing import Final
 
-from gong.harness.timeline.access import TXN, Access, Accesses
-from gong.harness.timeline.answers import Refusal, refusal_test
-from gong.harness.timeline.successes import column_of, names_of, operations_at
-from gong.harness.timeline.timeline import Timeline
-from gong.history import Operation, Outcome
-from gong.history.analysis import (
+lazy from gong.harness.timeline.access import TXN, Access, Accesses
+lazy from gong.harness.timeline.answers import Refusal, refusal_test
+lazy from gong.harness.timeline.successes import column_of, names_of, operations_at
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.analysis import (
     Timings,
 )
 

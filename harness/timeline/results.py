@@ -5,10 +5,10 @@ from contextlib import suppress
 from enum import StrEnum
 from typing import Final
 
-from gong.harness.formatting.text import name_text
-from gong.history import Event, Fail, HistoryError, Info
-from gong.history.formats import edn
-from gong.history.formats.jepsen import is_nothing
+lazy from gong.harness.formatting.text import name_text
+lazy from gong.history import Event, Fail, HistoryError, Info
+lazy from gong.history.formats import edn
+lazy from gong.history.formats.jepsen import is_nothing
 
 
 class Miss(StrEnum):

@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from gong.harness.timeline.bands import Leader
-from gong.harness.timeline.figures import Figures
-from gong.harness.timeline.shards import in_order
-from gong.history.analysis import NS_PER_S
+lazy from gong.harness.timeline.bands import Leader
+lazy from gong.harness.timeline.figures import Figures
+lazy from gong.harness.timeline.shards import in_order
+lazy from gong.history.analysis import NS_PER_S
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Mapping
 from functools import cache
 
-from gong.harness.timeline.bands import KEY_SHARDS, REPLICA, node_number
-from gong.harness.timeline.faults import Fault
-from gong.harness.timeline.successes import column_of
-from gong.history import History
+lazy from gong.clients.shards import shard_of
+lazy from gong.harness.timeline.bands import KEY_SHARDS, REPLICA, node_number
+lazy from gong.harness.timeline.faults import Fault
+lazy from gong.harness.timeline.successes import column_of
+lazy from gong.history import History
 
 
 def shards_of(history: History) -> list[str | None] | None:
@@ -18,8 +19,6 @@ def shards_of(history: History) -> list[str | None] | None:
     """
     operations, count = history.operations, history.header.get("shards")
     if history.header.get("system") == "gong" and isinstance(count, int) and count > 1:
-        from gong.clients.shards import shard_of  # noqa: PLC0415 - the package imports Trio
-
         hashed = cache(lambda key: str(shard_of(key, count)))
         return [hashed(key) if isinstance(key, str) else None for key in column_of(history, "key")]
     known = recorded_shards(history)

@@ -5,10 +5,10 @@ from typing import Final
 
 import msgspec
 
-from gong.harness.formatting.plurals import duration
-from gong.harness.formatting.text import name_text, visible
-from gong.history import History, Operation
-from gong.history.analysis import NS_PER_S
+lazy from gong.harness.formatting.plurals import duration
+lazy from gong.harness.formatting.text import name_text, visible
+lazy from gong.history import History, Operation
+lazy from gong.history.analysis import NS_PER_S
 
 _LISTED_MAX: Final = 5
 _LISTED_WITHIN_MAX: Final = 8

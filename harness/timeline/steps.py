@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from gong.harness.timeline.access import READ_STEPS, TXN, Access, Accesses
-from gong.harness.timeline.suspects import Part, Requests
+lazy from gong.harness.timeline.suspects import Part, Requests
 
 OF_STEPS: Final[tuple[Part, ...]] = ("shard", "key")
 """The parts about which whole transactions say nothing."""

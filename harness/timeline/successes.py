@@ -7,10 +7,10 @@ from math import inf
 from operator import and_
 from typing import Any, Literal
 
-from gong.harness.timeline.access import Access, Accesses
-from gong.history import History, Operation, Outcome
-from gong.history.analysis import Timings
-from gong.history.columns import FALSE, OperationsView
+lazy from gong.harness.timeline.access import Access, Accesses
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.analysis import Timings
+lazy from gong.history.columns import FALSE, OperationsView
 
 
 class Successes:

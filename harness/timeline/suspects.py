@@ -15,12 +15,12 @@ from itertools import compress, count
 from math import inf, prod
 from typing import Final, Literal, NamedTuple
 
-from gong.harness.formatting.plurals import count_of
-from gong.harness.formatting.text import visible
-from gong.harness.timeline.faults import Fault
-from gong.harness.timeline.warnings import listed
-from gong.history import Operation, Outcome, positions
-from gong.history.analysis import NS_PER_S, Timings
+lazy from gong.harness.formatting.plurals import count_of
+lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.timeline.faults import Fault
+lazy from gong.harness.timeline.warnings import listed
+lazy from gong.history import Operation, Outcome, positions
+lazy from gong.history.analysis import NS_PER_S, Timings
 
 type Part = Literal["shard", "node", "key"]
 _PARTS: Final[tuple[Part, ...]] = ("shard", "node", "key")

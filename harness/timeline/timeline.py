@@ -4,14 +4,14 @@ from collections.abc import Collection
 from functools import cached_property
 from math import inf
 
-from gong.harness.timeline.access import Access, Accesses
-from gong.harness.timeline.bands import Faults, Leader, Mark
-from gong.harness.timeline.coverage import Coverage, coverage_of
-from gong.harness.timeline.faults import Fault, annotations_of, faults_of
-from gong.harness.timeline.load import LOAD_ENDS
-from gong.harness.timeline.successes import Successes, classified, names_of
-from gong.history import History, Outcome
-from gong.history.analysis import Timings
+lazy from gong.harness.timeline.access import Access, Accesses
+lazy from gong.harness.timeline.bands import Faults, Leader, Mark
+lazy from gong.harness.timeline.coverage import Coverage, coverage_of
+lazy from gong.harness.timeline.faults import Fault, annotations_of, faults_of
+lazy from gong.harness.timeline.load import LOAD_ENDS
+lazy from gong.harness.timeline.successes import Successes, classified, names_of
+lazy from gong.history import History, Outcome
+lazy from gong.history.analysis import Timings
 
 
 class Timeline:

@@ -8,9 +8,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, Timings
-from gong.history.clocks import CLOCK
+lazy from gong.history import History, Outcome
+lazy from gong.history.clocks import CLOCK
 
 UNITS: Final = {"ns": 1, "us": 1_000, "ms": NS_PER_MS, "s": NS_PER_S}
 """The length of each unit in nanoseconds."""

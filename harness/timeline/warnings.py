@@ -4,15 +4,15 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from gong.harness.formatting.plurals import times
-from gong.harness.formatting.text import name_text
-from gong.harness.timeline.bands import Mark
-from gong.harness.timeline.coverage import by_kind
-from gong.harness.timeline.results import Miss
-from gong.harness.timeline.timeline import Timeline
-from gong.harness.timeline.units import doubt_about_unit
-from gong.history import History
-from gong.history.errors import Dropped
+lazy from gong.harness.formatting.plurals import times
+lazy from gong.harness.formatting.text import name_text
+lazy from gong.harness.timeline.bands import Mark
+lazy from gong.harness.timeline.coverage import by_kind
+lazy from gong.harness.timeline.results import Miss
+lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.harness.timeline.units import doubt_about_unit
+lazy from gong.history import History
+lazy from gong.history.errors import Dropped
 
 _NAMES_MAX: Final = 8
 

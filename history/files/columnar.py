@@ -17,12 +17,12 @@ import msgspec
 from msgspec.structs import replace
 
 from gong.history.columns import TEXT, Columns
-from gong.history.errors import HistoryError
-from gong.history.event import Value
-from gong.history.files.lines import LINE_BYTES_MAX, decoded_lines
-from gong.history.history import Watch
 from gong.history.operation import Operation
 lazy from gong.history._native import Reader
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Value
+lazy from gong.history.files.lines import LINE_BYTES_MAX, decoded_lines
+lazy from gong.history.history import Watch
 
 IS_NATIVE: Final = find_spec("gong.history._native") is not None
 """Whether this build has native readers. If they exist but fail to load, that is an error."""

@@ -3,6 +3,9 @@
 from collections.abc import Callable
 from importlib import import_module
 from typing import IO, Final, cast
+lazy import lzma
+lazy import zlib
+lazy from compression import zstd
 
 _MODULES: Final = {
     b"\x1f\x8b": "gzip",
@@ -36,8 +39,4 @@ def decompressor_for(head: bytes) -> Callable[[IO[bytes]], IO[bytes]] | None:
 
 def damage_errors(*more: type[Exception]) -> tuple[type[Exception], ...]:
     """Return `more` and what damaged data raises, apart from an `OSError` without a number."""
-    import lzma  # noqa: PLC0415 - only after an error
-    import zlib  # noqa: PLC0415
-    from compression import zstd  # noqa: PLC0415
-
     return EOFError, zlib.error, lzma.LZMAError, zstd.ZstdError, *more

@@ -9,8 +9,8 @@ from io import BufferedReader, RawIOBase
 from tempfile import SpooledTemporaryFile, gettempdir
 from typing import BinaryIO, Final, override
 
-from gong.history.errors import HistoryError
-from gong.history.memory import MEGABYTE, usable_mb
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.memory import MEGABYTE, usable_mb
 
 COPY_BYTES_MAX: Final = 1 << 34
 """A guess, larger than any history. A small archive can expand hugely, and a pipe need not end."""

@@ -4,13 +4,14 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any, BinaryIO, Final
+lazy import json
 
 import msgspec
 
-from gong.history.errors import HistoryError, Torn, TruncatedFile, Unterminated
-from gong.history.files.opening import not_utf8
-from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
-from gong.history.values import shown
+lazy from gong.history.errors import HistoryError, Torn, TruncatedFile, Unterminated
+lazy from gong.history.files.opening import not_utf8
+lazy from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
+lazy from gong.history.values import shown
 
 LINE_BYTES_MAX: Final = 1 << 28
 """A guess, larger than any value that a client would write."""
@@ -125,15 +126,11 @@ def _with_non_finite[T](
 ) -> T:
     """Decode a line that is strict JSON apart from Python's constants."""
     decode(without_constants(line))
-    import json  # noqa: PLC0415 - only for such a line
-
     value: T = json.loads(line, parse_constant=non_finite)
     return value
 
 
 def _check_names(line: bytes) -> None:
-    import json  # noqa: PLC0415 - only needed for suspicious lines
-
     json.loads(line, object_pairs_hook=_unique, parse_constant=str)
 
 

@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import IO, BinaryIO, Final
 lazy from json import detect_encoding
 
-from gong.history.errors import HistoryError, Torn
-from gong.history.files.compression import SUFFIXES, damage_errors, decompressor_for
+lazy from gong.history.errors import HistoryError, Torn
 lazy from gong.history.files import copies
+lazy from gong.history.files.compression import SUFFIXES, damage_errors, decompressor_for
 
 Source = str | os.PathLike[str] | BinaryIO
 """A file name, or an open binary file such as `sys.stdin.buffer`."""

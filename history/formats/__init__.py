@@ -3,9 +3,9 @@
 Start with `loading`, and with `detect`, which lists the formats. `jsonl` is gong's own format.
 """
 
-from gong.history.formats.detect import (
+lazy from gong.history.formats.detect import (
     AUTO as AUTO,
     FORMAT_NAMES as FORMAT_NAMES,
     recognise as recognise,
 )
-from gong.history.formats.loading import load as load
+lazy from gong.history.formats.loading import load as load

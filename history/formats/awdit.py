@@ -8,12 +8,12 @@ import re
 from collections.abc import Iterator
 from typing import BinaryIO, Final
 
-from gong.history.errors import HistoryError
-from gong.history.formats.logs import parsed_lines
-from gong.history.formats.sessions import SessionTransaction, history_of_sessions
-from gong.history.formats.text import decoded, read_rest
-from gong.history.history import History
-from gong.history.schema.header import Records
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.formats.logs import parsed_lines
+lazy from gong.history.formats.sessions import SessionTransaction, history_of_sessions
+lazy from gong.history.formats.text import decoded, read_rest
+lazy from gong.history.history import History
+lazy from gong.history.schema.header import Records
 
 NAME: Final = "awdit"
 

@@ -10,15 +10,15 @@ from typing import Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
-from gong.history.files.columnar import start_of
-from gong.history.formats import cbor_codec as cbor
-from gong.history.formats.jepsen import noting_twin_numbers
-from gong.history.formats.jsonl import read_natively, without_gaps
-from gong.history.history import History
-from gong.history.rich_values import snapshot_of
-from gong.history.schema.header import Records
-from gong.history.schema.records import read_records
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.columnar import start_of
+lazy from gong.history.formats import cbor_codec as cbor
+lazy from gong.history.formats.jepsen import noting_twin_numbers
+lazy from gong.history.formats.jsonl import read_natively, without_gaps
+lazy from gong.history.history import History
+lazy from gong.history.rich_values import snapshot_of
+lazy from gong.history.schema.header import Records
+lazy from gong.history.schema.records import read_records
 
 NAME: Final = "cbor"
 

@@ -17,15 +17,15 @@ from typing import Any, BinaryIO, Final, NoReturn
 import cbor2
 from msgspec import UNSET, to_builtins
 
-from gong.history.errors import HistoryError
-from gong.history.event import Event
-from gong.history.files.lines import torn_line
-from gong.history.files.opening import CBOR_MAGIC, dropped_zeros
-from gong.history.nesting import DEPTH_MAX
-from gong.history.python_calls import FIELD
-from gong.history.rich_values import BITS_MAX, Instance
-from gong.history.schema.fields import Record
-from gong.history.schema.header import is_header
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event
+lazy from gong.history.files.lines import torn_line
+lazy from gong.history.files.opening import CBOR_MAGIC, dropped_zeros
+lazy from gong.history.nesting import DEPTH_MAX
+lazy from gong.history.python_calls import FIELD
+lazy from gong.history.rich_values import BITS_MAX, Instance
+lazy from gong.history.schema.fields import Record
+lazy from gong.history.schema.header import is_header
 
 _OBJECT_TAG: Final = 27
 _SET_TAG: Final = 258

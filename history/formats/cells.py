@@ -16,8 +16,8 @@ from typing import Any, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
-from gong.history.nesting import TOO_DEEP, is_too_deep
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.nesting import TOO_DEEP, is_too_deep
 
 _WHOLE: Final = r"(?:0|[1-9]\d{0,99})"
 _GROUPED: Final = r"[1-9]\d{0,2}(?:([%s\u00a0\u202f\u2019' ])\d{3})(?:\1\d{3})*"

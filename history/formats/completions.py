@@ -14,19 +14,20 @@ from typing import Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
-from gong.history.event import Value
-from gong.history.formats.extra_fields import (
+from gong.history.history import Completion, CompletionReader, History, Watch
+from gong.history.schema.kinds import MEANINGS
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Value
+lazy from gong.history.formats import edn
+lazy from gong.history.formats.extra_fields import (
     EDN,
     LINE_FORMATS,
     ExtraFields,
     Place,
     place_of,
 )
-from gong.history.history import Completion, CompletionReader, History, Watch
-from gong.history.operation import Operation, Outcome
-from gong.history.schema.fields import ANSWER, PROCESS, VALUE, Record, plain
-from gong.history.schema.kinds import MEANINGS
+lazy from gong.history.operation import Operation, Outcome
+lazy from gong.history.schema.fields import ANSWER, PROCESS, VALUE, Record, plain
 
 _NOTHING: Final = Completion()
 
@@ -124,8 +125,6 @@ def _in_lines(file: BinaryIO, format: str, watch: Watch) -> list[tuple[int, Any]
     """Parse only the lines that may be of interest. Return None unless each is a whole record."""
     if format not in LINE_FORMATS:
         return None
-    from gong.history.formats import edn  # noqa: PLC0415 - only when the file is read again
-
     records = []
     for line, text in enumerate(watch(file), start=1):
         lower = text.lower()

@@ -8,10 +8,10 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import BinaryIO, Final, Protocol, cast
 
-from gong.history.errors import HistoryError
-from gong.history.files.opening import CBOR_MAGIC, head_of
 from gong.history.formats.porcupine import WRITE_INSTEAD
-from gong.history.history import History
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.opening import CBOR_MAGIC, head_of
+lazy from gong.history.history import History
 
 AUTO: Final = "auto"
 CBOR: Final = "cbor"

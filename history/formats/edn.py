@@ -23,12 +23,12 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from gong.history.errors import HistoryError
-from gong.history.files.lines import is_one_record, torn_line, unclosed_list
-from gong.history.formats.edn_atoms import Atoms
-from gong.history.nesting import DEPTH_MAX, end_of
-from gong.history.positions import Cursor, positioned
-from gong.history.values import Double
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.lines import is_one_record, torn_line, unclosed_list
+lazy from gong.history.formats.edn_atoms import Atoms
+lazy from gong.history.nesting import DEPTH_MAX, end_of
+lazy from gong.history.positions import Cursor, positioned
+lazy from gong.history.values import Double
 
 _TOKEN: Final = re.compile(
     r"""[\s,]*+(?:;[^\n]*+[\s,]*+)*+

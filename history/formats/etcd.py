@@ -13,12 +13,12 @@ from typing import Any, Final, Literal
 import msgspec
 from msgspec import Struct, field
 
-from gong.history.errors import Dropped, HistoryError
-from gong.history.event import Value
-from gong.history.files.opening import opened
-from gong.history.formats.json_text import objects_of
-from gong.history.history import History
-from gong.history.schema.finished import Finished, ranked
+lazy from gong.history.errors import Dropped, HistoryError
+lazy from gong.history.event import Value
+lazy from gong.history.files.opening import opened
+lazy from gong.history.formats.json_text import objects_of
+lazy from gong.history.history import History
+lazy from gong.history.schema.finished import Finished, ranked
 
 NAME: Final = "etcd-report"
 

@@ -19,21 +19,32 @@ from typing import Any, BinaryIO, Final
 import msgspec
 from msgspec import structs
 
-from gong.history.errors import HistoryError
-from gong.history.event import stamp_of
-from gong.history.files.lines import NonFinite, decoded_lines, numbered
-from gong.history.files.opening import Source, name_of, opened
-from gong.history.history import FieldReader, History, Watch
-from gong.history.operation import Operation
-from gong.history.positions import column_of
 from gong.history.python_calls import FIELD as PYCALL
 from gong.history.schema import fields
 from gong.history.schema.fields import Record, plain
-from gong.history.schema.header import Records, is_header
-from gong.history.schema.keyed import has_keys
-from gong.history.schema.readings import split
-from gong.history.values import shown
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import stamp_of
+lazy from gong.history.files.lines import NonFinite, decoded_lines, numbered
+lazy from gong.history.files.opening import Source, name_of, opened
+lazy from gong.history.formats import (
+    cbor,
+    cbor_codec,
+    edn,
+    jepsen_edn,
+    json_text,
+    jsonl as json_lines,
+    relined,
+    tables,
+    text,
+)
+lazy from gong.history.history import FieldReader, History, Watch
+lazy from gong.history.operation import Operation
+lazy from gong.history.positions import column_of
+lazy from gong.history.schema.header import Records, is_header
+lazy from gong.history.schema.keyed import has_keys
 lazy from gong.history.schema.mapping import FieldMap
+lazy from gong.history.schema.readings import split
+lazy from gong.history.values import shown
 
 EDN: Final = "jepsen-edn"
 _CBOR: Final = "cbor"
@@ -200,8 +211,6 @@ def _in_lines(file: BinaryIO, format: str, lines: Sequence[int]) -> Records:  # 
     """Parse only these lines, for as long as each of them holds exactly one record."""
     if format not in LINE_FORMATS or any(map(column_of, lines)):
         return
-    from gong.history.formats import edn  # noqa: PLC0415 - only when the file is read again
-
     position = 0
     for line in sorted(set(lines)):
         text = next(islice(file, line - position - 1, None), b"")
@@ -227,21 +236,11 @@ def records_of(
     mapping: FieldMap | None = None,
 ) -> Records:
     """Return all records of a file, each with its line. Only JSON and CSV take a `mapping`."""
-    from gong.history.formats import (  # noqa: PLC0415 - not needed to load
-        cbor_codec as cbor,
-        edn,
-        json_text,
-        jsonl as json_lines,
-        relined,
-        tables,
-        text,
-    )
-
     if format == EDN:
         whole = text.decoded(text.read_rest(file, source), source)
         return edn.read_maps(whole, source=source, warnings=warnings)
     if format == _CBOR:
-        return cbor.items(file, source=source, warnings=warnings)
+        return cbor_codec.items(file, source=source, warnings=warnings)
     records: Records
     if format == "csv":
         records = tables.records_of(file, source=source, warnings=warnings, mapping=mapping)
@@ -300,8 +299,6 @@ def read_rewritten(
     Raises:
         HistoryError: the file is not a history, or no operation has one of the fields.
     """
-    from gong.history.formats import cbor, jepsen_edn, relined  # noqa: PLC0415 - not needed to load
-
     if format not in FORMATS:
         raise HistoryError(
             f"the format {format} has no fields from which to build a key", None, source

@@ -15,12 +15,12 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from gong.history.columns import NULL, Columns, OperationsView
-from gong.history.errors import NilAfterWrite
-from gong.history.event import KINDS, Event, Fail, Info, Invocation, Ok, Value
-from gong.history.formats import edn
-from gong.history.history import History
-from gong.history.operation import (
+lazy from gong.history.columns import NULL, Columns, OperationsView
+lazy from gong.history.errors import NilAfterWrite
+lazy from gong.history.event import KINDS, Event, Fail, Info, Invocation, Ok, Value
+lazy from gong.history.formats import edn
+lazy from gong.history.history import History
+lazy from gong.history.operation import (
     READS,
     RESPONSE_IS_WRITTEN,
     TRANSACTION,
@@ -29,7 +29,7 @@ from gong.history.operation import (
     Operation,
     Outcome,
 )
-from gong.history.values import Double
+lazy from gong.history.values import Double
 
 _WRITES: Final = frozenset({"write", "put", "cas", "add", "enqueue"})
 """Operations whose response repeats the argument, unless it is just a boolean."""

@@ -20,29 +20,21 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Final
 from msgspec import UNSET, structs
 
 from gong.history.columns import Columns, OperationsView
-from gong.history.errors import HistoryError
-from gong.history.event import Event, Value
 from gong.history.files.columnar import IS_NATIVE, feed_all, start_of
-from gong.history.formats import edn, jepsen
-from gong.history.formats.text import decoded, read_rest
-from gong.history.history import History, history_of
-from gong.history.marks import FLAGS, MarkedInvocation, Marks
-from gong.history.operation import MISMATCH, Operation, Outcome, is_transaction
-from gong.history.schema.fields import (
-    ANSWER,
-    ARGUMENT,
-    AROUND_KEYS,
-    IGNORED,
-    KEY,
-    VALUE,
-    plain,
-)
+from gong.history.schema.fields import ANSWER, ARGUMENT, AROUND_KEYS, IGNORED, KEY, VALUE, plain
 from gong.history.schema.header import DEADLINE, DECLARED
-from gong.history.schema.keyed import has_keys
-from gong.history.schema.ordering import rejoined
-from gong.history.schema.readings import split
-from gong.history.schema.unknown_fields import IgnoredFields
-from gong.history.unpairing import events_of
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event, Value
+lazy from gong.history.formats import edn, jepsen
+lazy from gong.history.formats.text import decoded, read_rest
+lazy from gong.history.history import History, history_of
+lazy from gong.history.marks import FLAGS, MarkedInvocation, Marks
+lazy from gong.history.operation import MISMATCH, Operation, Outcome, is_transaction
+lazy from gong.history.schema.keyed import has_keys
+lazy from gong.history.schema.ordering import rejoined
+lazy from gong.history.schema.readings import split
+lazy from gong.history.schema.unknown_fields import IgnoredFields
+lazy from gong.history.unpairing import events_of
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.history._native import EdnReader

@@ -21,14 +21,14 @@ from typing import Any, BinaryIO, Final
 
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError
-from gong.history.event import KINDS, Event, Invocation, Ok
-from gong.history.formats import edn, jepsen
-from gong.history.formats.logs import parsed_lines
-from gong.history.formats.text import decoded, read_rest
-from gong.history.history import History, history_of
-from gong.history.schema.header import Records
-from gong.history.schema.readings import split
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import KINDS, Event, Invocation, Ok
+lazy from gong.history.formats import edn, jepsen
+lazy from gong.history.formats.logs import parsed_lines
+lazy from gong.history.formats.text import decoded, read_rest
+lazy from gong.history.history import History, history_of
+lazy from gong.history.schema.header import Records
+lazy from gong.history.schema.readings import split
 
 NAME: Final = "jepsen-log"
 
@@ -59,7 +59,7 @@ _RECOGNISED: Final = re.compile(
     re.MULTILINE,
 )
 
-_Parts = tuple[type[Event], str | None, Any, Any]
+type _Parts = tuple[type[Event], str | None, Any, Any]
 """The class of an event, its operation, its value and its error."""
 
 

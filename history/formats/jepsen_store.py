@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from gong.history.errors import HistoryError
-from gong.history.formats import edn
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.formats import edn
 
 _HEAD_BYTES: Final = 1 << 20
 """The log begins with the test's options, and results that are longer list many anomalies."""

@@ -9,14 +9,14 @@ import re
 from collections.abc import Generator, Iterator
 from typing import BinaryIO, Final
 
-from gong.history.errors import HistoryError
-from gong.history.files.lines import is_one_record, torn_line, unclosed_list
-from gong.history.formats.relined import Objects, read_objects
-from gong.history.formats.text import decoded, read_rest
-from gong.history.formats.wrappers import LIST, NEVER_CLOSED, Wrapper
-from gong.history.history import History
-from gong.history.nesting import end_of
-from gong.history.positions import Cursor, positioned
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.lines import is_one_record, torn_line, unclosed_list
+lazy from gong.history.formats.relined import Objects, read_objects
+lazy from gong.history.formats.text import decoded, read_rest
+lazy from gong.history.formats.wrappers import LIST, NEVER_CLOSED, Wrapper
+lazy from gong.history.history import History
+lazy from gong.history.nesting import end_of
+lazy from gong.history.positions import Cursor, positioned
 
 NAME: Final = "json"
 

@@ -13,17 +13,19 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.columns import OperationsView
-from gong.history.errors import HistoryError
-from gong.history.event import Event
 from gong.history.files.columnar import IS_NATIVE, read_into, start_of
-from gong.history.files.lines import decoded_lines, numbered
-from gong.history.files.opening import CBOR_SUFFIX
-from gong.history.history import History, Omitted
 from gong.history.schema.fields import IGNORED, Record, plain, unitless_time
-from gong.history.schema.header import VERSION, Records, is_header, take_header
-from gong.history.schema.kinds import is_finished
-from gong.history.schema.spellings import spellings
+lazy from gong.history.columns import OperationsView
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event
+lazy from gong.history.files.lines import decoded_lines, numbered
+lazy from gong.history.files.opening import CBOR_SUFFIX
+lazy from gong.history.formats.cbor_codec import encode
+lazy from gong.history.history import History, Omitted
+lazy from gong.history.schema.header import VERSION, Records, is_header, take_header
+lazy from gong.history.schema.kinds import is_finished
+lazy from gong.history.schema.records import events_of_records, read_records
+lazy from gong.history.schema.spellings import spellings
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.history._native import EventReader, OperationReader
@@ -61,8 +63,6 @@ def read(
         if history is not None:
             return history
         file.seek(start)
-    from gong.history.schema.records import read_records  # noqa: PLC0415 - only if the native reader gives up
-
     warnings: list[str] = []
     records = decoded_lines(numbered(file), _OBJECTS, source=source, warnings=warnings)
     return read_records(
@@ -145,8 +145,6 @@ def _annotations(reader: EventReader) -> list[Event]:
     lines = reader.annotations()
     if not lines:
         return []
-    from gong.history.schema.records import events_of_records  # noqa: PLC0415 - most files have none
-
     events = events_of_records(decoded_lines(lines, _OBJECTS, source=None, warnings=[]))
     # Whether times count seconds depends on all events, which only the native reader has seen.
     times = zip_longest(events, reader.annotation_times)
@@ -193,8 +191,6 @@ class Writer:
         """Create a new file. An existing file may hold a history, so it is never overwritten."""
         if Path(path).suffix != CBOR_SUFFIX:
             return cls(Path(path).open("xb", buffering=0))
-        from gong.history.formats.cbor_codec import encode  # noqa: PLC0415 - import cbor2 only if needed
-
         return cls(Path(path).open("xb", buffering=0), encode)
 
     def append(self, value: Event | Mapping[str, Any]) -> None:

@@ -10,11 +10,11 @@ import re
 from collections.abc import Iterator
 from typing import BinaryIO, Final
 
-from gong.history.errors import HistoryError
-from gong.history.event import Event
-from gong.history.formats import edn, jepsen
-from gong.history.formats.logs import read_log
-from gong.history.history import History
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event
+lazy from gong.history.formats import edn, jepsen
+lazy from gong.history.formats.logs import read_log
+lazy from gong.history.history import History
 
 NAME: Final = "kv-edn-lines"
 

@@ -13,11 +13,11 @@ import re
 from collections.abc import Iterator
 from typing import BinaryIO, Final
 
-from gong.history.errors import HistoryError
-from gong.history.event import Event, Invocation, Ok
-from gong.history.formats.logs import parsed_lines, read_log
-from gong.history.history import History
-from gong.history.schema.header import Records
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event, Invocation, Ok
+lazy from gong.history.formats.logs import parsed_lines, read_log
+lazy from gong.history.history import History
+lazy from gong.history.schema.header import Records
 
 NAME: Final = "limo-hist"
 

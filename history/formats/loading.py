@@ -4,19 +4,20 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, Final, cast
+from typing import Any, BinaryIO, Final, cast
 
-from gong.history.errors import HistoryError
-from gong.history.files.columnar import columns_of
-from gong.history.files.directories import HISTORY_NAMES, history_in
-from gong.history.files.opening import Source, is_cbor, name_of, opened
-from gong.history.formats import completions, extra_fields
 from gong.history.formats.detect import AUTO, CBOR, FORMAT_NAMES, format_of, module_of, unrecognised
-from gong.history.history import History
-from gong.history.schema.readings import linked, marked, split
-
-if TYPE_CHECKING:
-    from gong.history.schema.mapping import FieldMap
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.columnar import columns_of
+lazy from gong.history.files.directories import HISTORY_NAMES, history_in
+lazy from gong.history.files.opening import Source, is_cbor, name_of, opened
+lazy from gong.history.formats import completions, etcd, extra_fields
+lazy from gong.history.formats.jepsen_store import is_in_run
+lazy from gong.history.formats.merge import FILES, merge_histories
+lazy from gong.history.formats.reader import read_with
+lazy from gong.history.history import History
+lazy from gong.history.schema.mapping import FieldMap
+lazy from gong.history.schema.readings import linked, marked, split
 
 _OF_JEPSEN: Final = frozenset({"jepsen-edn", "jepsen-log"})
 """Formats whose `read` takes `keyed`, because nil's meaning depends on writes to the same key."""
@@ -57,12 +58,8 @@ def load(
     elif fields or key_fields or format != AUTO:
         raise HistoryError("a reader takes the place of --field, --key-fields and --format")
     else:
-        from gong.history.formats.reader import read_with  # noqa: PLC0415 - if asked
-
         parts = [read_with(reader, one, keyed=keyed) for one in paths]
     if is_several:
-        from gong.history.formats.merge import FILES, merge_histories  # noqa: PLC0415 - only needed for several files
-
         merged = merge_histories(parts)
         if all(others := [part.other_reading for part in parts]):
             merged = linked(merged, merge_histories([*filter(None, others)]))
@@ -78,8 +75,6 @@ def load(
 def _mapping(fields: Mapping[str, str] | None, *, files: int) -> FieldMap | None:
     if not fields:
         return None
-    from gong.history.schema.mapping import FieldMap  # noqa: PLC0415 - if asked
-
     return FieldMap(fields, files=files)
 
 
@@ -117,8 +112,6 @@ def _load_one(
             history = split(module_of(name).read(file, source=source), keyed)
     history = replace(history, key_fields=key_fields, extra_fields=extra)
     if name in _OF_JEPSEN:
-        from gong.history.formats.jepsen_store import is_in_run  # noqa: PLC0415 - only for Jepsen
-
         history = replace(history, is_of_jepsen_run=is_in_run(source))
     if warnings:
         history = replace(history, warnings=[*warnings, *history.warnings])
@@ -147,8 +140,6 @@ def _name_of_format(file: BinaryIO, given: str, mapping: FieldMap | None) -> str
 
 def _read_directory(directory: Path, format_name: str) -> History:
     """Read a directory that has no history file."""
-    from gong.history.formats import etcd  # noqa: PLC0415 - only for a directory
-
     if format_name == AUTO and etcd.is_report(directory):
         return etcd.read(directory)
     known = " or ".join(HISTORY_NAMES)

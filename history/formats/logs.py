@@ -3,11 +3,11 @@
 from collections.abc import Callable, Iterator
 from typing import BinaryIO
 
-from gong.history.errors import HistoryError
 from gong.history.event import Event
-from gong.history.files.lines import torn_line, unterminated_line
-from gong.history.formats.text import decoded, read_rest
-from gong.history.history import History, history_of
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.lines import torn_line, unterminated_line
+lazy from gong.history.formats.text import decoded, read_rest
+lazy from gong.history.history import History, history_of
 
 Events = Callable[[str, str | None, list[str]], Iterator[tuple[int, Event]]]
 """A parser: it takes the text, its source and a list for warnings, and yields (line, event)."""

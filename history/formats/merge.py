@@ -13,15 +13,15 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from gong.history.clocks import BOOT, CLOCK
-from gong.history.errors import HistoryError
-from gong.history.event import Event
-from gong.history.files.columnar import columns_of
-from gong.history.history import History, Omitted
-from gong.history.operation import Operation, Outcome
-from gong.history.pairing import NEMESIS
-from gong.history.python_calls import UNRECORDED
-from gong.history.ranks import ranks_of
-from gong.history.schema.times import SECOND_NS
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event
+lazy from gong.history.files.columnar import columns_of
+lazy from gong.history.history import History, Omitted
+lazy from gong.history.operation import Operation, Outcome
+lazy from gong.history.pairing import NEMESIS
+lazy from gong.history.python_calls import UNRECORDED
+lazy from gong.history.ranks import ranks_of
+lazy from gong.history.schema.times import SECOND_NS
 
 FRESH_S: Final = 60
 """A clock that reads less than this probably started with the program, not with the machine."""

@@ -12,12 +12,12 @@ from typing import Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.formats.jsonl import Writer, header_line, read as read_lines
-from gong.history.history import History
-from gong.history.marks import Marks
-from gong.history.operation import Operation, Outcome, is_transaction, reports_empty
-from gong.history.schema.fields import Record
-from gong.history.schema.kinds import is_finished
+lazy from gong.history.formats.jsonl import Writer, header_line, read as read_lines
+lazy from gong.history.history import History
+lazy from gong.history.marks import Marks
+lazy from gong.history.operation import Operation, Outcome, is_transaction, reports_empty
+lazy from gong.history.schema.fields import Record
+lazy from gong.history.schema.kinds import is_finished
 
 NAME: Final = "operations"
 

@@ -8,13 +8,13 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
-from gong.history.errors import HistoryError, ReadingDoubt, log_note
-from gong.history.files.directories import history_in
-from gong.history.files.opening import CBOR_MAGIC, Source, head_of, is_cbor, name_of, opened
 from gong.history.formats import awdit, jepsen_log, json_text, limo, plume, tables, text
-from gong.history.formats.detect import CBOR, recognise
-from gong.history.formats.extra_fields import EDN, LINE_FORMATS, records_of
-from gong.history.schema.header import VERSION, Records
+lazy from gong.history.errors import HistoryError, ReadingDoubt, log_note
+lazy from gong.history.files.directories import history_in
+lazy from gong.history.files.opening import CBOR_MAGIC, Source, head_of, is_cbor, name_of, opened
+lazy from gong.history.formats.detect import CBOR, recognise
+lazy from gong.history.formats.extra_fields import EDN, LINE_FORMATS, records_of
+lazy from gong.history.schema.header import VERSION, Records
 
 _EDN_MAP: Final = re.compile(rb"(?:[\s,\[(]|;[^\n]*+|#[\w./-]++)*+\{\s*+:")
 
@@ -22,7 +22,7 @@ _OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]
     module.NAME: module.records for module in (awdit, jepsen_log, limo, plume)
 }
 
-Watcher = Callable[[str, Records], Records]
+type Watcher = Callable[[str, Records], Records]
 
 watcher: Final[ContextVar[Watcher | None]] = ContextVar("watcher", default=None)
 """It gets the name and the records of each file, and returns what `records` yields in their place."""

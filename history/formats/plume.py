@@ -12,12 +12,12 @@ import re
 from itertools import islice
 from typing import BinaryIO, Final
 
-from gong.history.errors import AmbiguousZero, HistoryError
-from gong.history.files.lines import torn_line
-from gong.history.formats.sessions import SessionTransaction, history_of_sessions
-from gong.history.formats.text import read_rest
-from gong.history.history import History
-from gong.history.schema.header import Records
+lazy from gong.history.errors import AmbiguousZero, HistoryError
+lazy from gong.history.files.lines import torn_line
+lazy from gong.history.formats.sessions import SessionTransaction, history_of_sessions
+lazy from gong.history.formats.text import read_rest
+lazy from gong.history.history import History
+lazy from gong.history.schema.header import Records
 
 NAME: Final = "plume"
 

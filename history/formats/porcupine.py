@@ -12,16 +12,17 @@ from typing import Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
-from gong.history.files.lines import without_constants
-from gong.history.formats import json_text
-from gong.history.formats.relined import decoded
-from gong.history.formats.structs import name_field, named
-from gong.history.history import History
-from gong.history.nesting import end_of
-from gong.history.operation import WITHOUT_ARGUMENT, Operation
-from gong.history.schema import fields
 from gong.history.schema.fields import Fields, Record, plain
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.lines import without_constants
+lazy from gong.history.formats import json_text
+lazy from gong.history.formats.relined import decoded
+lazy from gong.history.formats.structs import name_field, named
+lazy from gong.history.history import History
+lazy from gong.history.nesting import end_of
+lazy from gong.history.operation import WITHOUT_ARGUMENT, Operation
+lazy from gong.history.schema import fields
+lazy from gong.history.schema.records import read_records
 
 NAME: Final = "porcupine"
 
@@ -75,8 +76,6 @@ def _first_object(head: str) -> Record:
 
 def read(file: BinaryIO, *, source: str | None = None, key_fields: Sequence[str] = ()) -> History:
     """Read a whole file. `key_fields` are the fields of `Input` that name the object."""
-    from gong.history.schema.records import read_records  # noqa: PLC0415 - not needed for detection
-
     warnings: list[str] = []
     objects = json_text.objects_of(file, source=source, warnings=warnings)
     records = list(decoded(objects, source=source))

@@ -13,22 +13,22 @@ from typing import Any, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
-from gong.history.files.columnar import columns_of
-from gong.history.files.lines import NonFinite
-from gong.history.files.opening import Source, name_of
-from gong.history.formats.completions import Completions
-from gong.history.formats.extra_fields import Place, place_of
-from gong.history.formats.own_records import warnings_of_reader
-from gong.history.formats.relined import read_objects
-from gong.history.history import History, Watch
 from gong.history.marks import FLAGS
-from gong.history.operation import Operation
-from gong.history.positions import NO_LINE, Position
 from gong.history.schema.fields import OURS, Record
-from gong.history.schema.mapping import rename_after_timeout
-from gong.history.schema.readings import split
-from gong.history.schema.rules import word_of
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.columnar import columns_of
+lazy from gong.history.files.lines import NonFinite
+lazy from gong.history.files.opening import Source, name_of
+lazy from gong.history.formats.completions import Completions
+lazy from gong.history.formats.extra_fields import Place, place_of
+lazy from gong.history.formats.own_records import warnings_of_reader
+lazy from gong.history.formats.relined import read_objects
+lazy from gong.history.history import History, Watch
+lazy from gong.history.operation import Operation
+lazy from gong.history.positions import NO_LINE, Position
+lazy from gong.history.schema.mapping import rename_after_timeout
+lazy from gong.history.schema.readings import split
+lazy from gong.history.schema.rules import word_of
 
 NAME: Final = "reader"
 

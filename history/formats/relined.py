@@ -8,13 +8,14 @@ from typing import Final
 
 import msgspec
 
-from gong.history.files.columnar import IS_NATIVE
-from gong.history.files.lines import decoded_lines
-from gong.history.formats.jsonl import read_natively
-from gong.history.history import History
-from gong.history.positions import column_of, position
 from gong.history.schema.fields import Record
-from gong.history.schema.header import Records
+lazy from gong.history.files.columnar import IS_NATIVE
+lazy from gong.history.files.lines import decoded_lines
+lazy from gong.history.formats.jsonl import read_natively
+lazy from gong.history.history import History
+lazy from gong.history.positions import column_of, position
+lazy from gong.history.schema.header import Records
+lazy from gong.history.schema.records import read_records
 
 Objects = Iterable[tuple[int, bytes]]
 """The JSON text of each object, with the number of the line in which it begins."""
@@ -43,8 +44,6 @@ def read_objects(
         lines += b"\n"
     history = read_natively(BytesIO(lines), source, format) if IS_NATIVE else None
     if history is None:
-        from gong.history.schema.records import read_records  # noqa: PLC0415 - only if the native reader gives up
-
         places = map(position, numbers, columns)
         records = decoded(zip(places, BytesIO(lines), strict=True), source=source)
         return read_records(records, source=source, warnings=warnings, format=format)

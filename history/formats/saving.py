@@ -10,21 +10,21 @@ from typing import Any, BinaryIO, Final
 
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError, log_note
-from gong.history.event import Event, Value
-from gong.history.files.atomic_file import written_whole
-from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.formats import cbor, jepsen_edn, jepsen_log
-from gong.history.formats.cbor_codec import encode
 from gong.history.formats.jsonl import FORMAT, Writer, header_line
-from gong.history.history import History
-from gong.history.marks import Marks, marks_of
-from gong.history.operation import Operation
-from gong.history.rich_values import snapshot_of
-from gong.history.schema.readings import for_any_model
-from gong.history.typed_values import for_file, opaque_parts
-from gong.history.unpairing import events_of
-from gong.history.values import check_value
+lazy from gong.history.errors import HistoryError, log_note
+lazy from gong.history.event import Event, Value
+lazy from gong.history.files.atomic_file import written_whole
+lazy from gong.history.files.opening import CBOR_SUFFIX
+lazy from gong.history.formats.cbor_codec import encode
+lazy from gong.history.history import History
+lazy from gong.history.marks import Marks, marks_of
+lazy from gong.history.operation import Operation
+lazy from gong.history.rich_values import snapshot_of
+lazy from gong.history.schema.readings import for_any_model
+lazy from gong.history.typed_values import for_file, opaque_parts
+lazy from gong.history.unpairing import events_of
+lazy from gong.history.values import check_value
 
 _TELL_APART: Final = frozenset({cbor.NAME, jepsen_edn.NAME, jepsen_log.NAME})
 """Formats in which 1 and 1.0 are different values."""

@@ -6,8 +6,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.history.formats.relined import read_objects
-from gong.history.history import History
+lazy from gong.history.formats.relined import read_objects
+lazy from gong.history.history import History
 
 _COMMITTED: Final = b'{"process":%d,"f":"txn","call":%d,"return":%d,"value":[%b],"output":[%b]}'
 _ABORTED: Final = b'{"process":%d,"f":"txn","call":%d,"return":%d,"value":[%b],"outcome":"fail"}'

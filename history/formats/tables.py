@@ -14,15 +14,15 @@ from typing import Any, BinaryIO, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
-from gong.history.files.lines import LINE_BYTES_MAX, torn_line, unterminated_line
-from gong.history.formats.cells import confusable, flags, meanings, plain_value
-from gong.history.formats.relined import read_objects
-from gong.history.formats.text import decoded, read_rest
-from gong.history.history import History
 from gong.history.marks import FLAGS
 from gong.history.schema import fields
-from gong.history.schema.fields import Record
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.lines import LINE_BYTES_MAX, torn_line, unterminated_line
+lazy from gong.history.formats.cells import confusable, flags, meanings, plain_value
+lazy from gong.history.formats.relined import read_objects
+lazy from gong.history.formats.text import decoded, read_rest
+lazy from gong.history.history import History
+lazy from gong.history.schema.fields import Record
 lazy from gong.history.schema.mapping import FieldMap
 
 NAME: Final = "csv"

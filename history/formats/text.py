@@ -3,9 +3,9 @@
 import os
 from typing import BinaryIO, Final
 
-from gong.history.errors import HistoryError
-from gong.history.files.opening import not_utf8, without_marks
 from gong.history.memory import MEGABYTE, physical_mb, reserve
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.files.opening import not_utf8, without_marks
 
 WHOLE_BYTES_MAX: Final = min(1 << 30, int(physical_mb()) * MEGABYTE // 16)
 """A guess: the parsed history takes several times as much memory as the file itself."""

@@ -7,12 +7,12 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from gong.history.errors import Dropped, HistoryError
-from gong.history.files.lines import without_constants
-from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
-from gong.history.schema import fields
-from gong.history.schema.fields import Fields
-from gong.history.schema.header import VERSION
+lazy from gong.history.errors import Dropped, HistoryError
+lazy from gong.history.files.lines import without_constants
+lazy from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
+lazy from gong.history.schema import fields
+lazy from gong.history.schema.fields import Fields
+lazy from gong.history.schema.header import VERSION
 
 _SCALAR: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"|[^\s,"\[\]{}]++', re.DOTALL)
 LIST: Final = re.compile(rb"\[\s*+[{\]]")

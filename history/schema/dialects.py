@@ -11,9 +11,6 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError
-from gong.history.event import KINDS
-from gong.history.operation import MISMATCH, is_transaction
 from gong.history.python_calls import FIELD as PYCALL
 from gong.history.schema.fields import (
     ANSWER,
@@ -36,9 +33,12 @@ from gong.history.schema.fields import (
     describe_fields,
     plain,
 )
-from gong.history.schema.kinds import RETURNED, UNCLEAR, meaning_of
-from gong.history.schema.times import is_never, time_of
-from gong.history.values import shown
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import KINDS
+lazy from gong.history.operation import MISMATCH, is_transaction
+lazy from gong.history.schema.kinds import RETURNED, UNCLEAR, meaning_of
+lazy from gong.history.schema.times import is_never, time_of
+lazy from gong.history.values import shown
 
 _HTTP: Final = re.compile(r"([25])\d\d", re.ASCII)
 

@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from math import ceil
 
-from gong.history.errors import HistoryError
-from gong.history.event import Value
-from gong.history.schema import fields
-from gong.history.schema.fields import Fields, Record
-from gong.history.schema.times import SECOND_NS, time_of
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Value
+lazy from gong.history.schema import fields
+lazy from gong.history.schema.fields import Fields, Record
+lazy from gong.history.schema.times import SECOND_NS, time_of
 
 
 def with_returns(

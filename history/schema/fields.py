@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError
+lazy from gong.history.errors import HistoryError
 
 Record = dict[str, Any]
 

@@ -6,9 +6,9 @@ from typing import Literal
 from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError
-from gong.history.event import Value, stamp_of
-from gong.history.operation import (
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Value, stamp_of
+lazy from gong.history.operation import (
     MISMATCH,
     WITHOUT_ARGUMENT,
     Operation,
@@ -16,7 +16,7 @@ from gong.history.operation import (
     cas_output,
     conflicting_writes,
 )
-from gong.history.ranks import ranks_of
+lazy from gong.history.ranks import ranks_of
 
 
 class Finished(Struct, frozen=True, kw_only=True, rename={"return_": "return"}):

@@ -6,8 +6,8 @@ from typing import Any, Final
 
 import msgspec
 
-from gong.history.errors import HistoryError
 from gong.history.schema.fields import Record
+lazy from gong.history.errors import HistoryError
 
 Records = Iterable[tuple[int, Record]]
 """Records in file order, each with the number of the line in which it begins."""

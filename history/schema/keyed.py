@@ -12,11 +12,11 @@ from typing import Any, Final, NamedTuple
 
 from msgspec import structs
 
-from gong.history.columns import ABSENT, OUTCOMES, Columns, OperationsView
-from gong.history.errors import HistoryError
-from gong.history.history import History
-from gong.history.operation import READS, Operation, Outcome
-from gong.history.positions import place, position
+lazy from gong.history.columns import ABSENT, OUTCOMES, Columns, OperationsView
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.history import History
+lazy from gong.history.operation import READS, Operation, Outcome
+lazy from gong.history.positions import place, position
 
 LOOKED_AT: Final = 1000
 """How many operations to examine, unless they are inconclusive. Keys usually show at once."""

@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from gong.history.schema.fields import CALL, RETURN, TYPE, Fields, Record, plain
+lazy from gong.history.schema.fields import CALL, RETURN, TYPE, Fields, Record, plain
 
 RETURNED: Final = "returned"
 """There was a response; its outcome is in another field, if it is recorded at all."""

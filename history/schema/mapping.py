@@ -10,16 +10,16 @@ from typing import Final
 
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError
-from gong.history.event import Value
-from gong.history.history import Omitted
-from gong.history.operation import WITHOUT_ARGUMENT
 from gong.history.schema import fields
-from gong.history.schema.durations import with_returns
-from gong.history.schema.fields import Record
-from gong.history.schema.header import Records, is_header
-from gong.history.schema.kinds import is_finished, meaning_of
-from gong.history.schema.rules import (
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Value
+lazy from gong.history.history import Omitted
+lazy from gong.history.operation import WITHOUT_ARGUMENT
+lazy from gong.history.schema.durations import with_returns
+lazy from gong.history.schema.fields import Record
+lazy from gong.history.schema.header import Records, is_header
+lazy from gong.history.schema.kinds import is_finished, meaning_of
+lazy from gong.history.schema.rules import (
     ALIASES,
     RECORDS,
     SKIP,
@@ -30,7 +30,7 @@ from gong.history.schema.rules import (
     value_at,
     word_of,
 )
-from gong.history.schema.times import SECOND_NS
+lazy from gong.history.schema.times import SECOND_NS
 
 _NEVER_IGNORED: Final = frozenset({*fields.KEY, *fields.AROUND_KEYS, *fields.STATUS, *fields.ERROR})
 """These count inside a nested object too, because a false violation could follow without them."""

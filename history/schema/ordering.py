@@ -12,11 +12,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError
-from gong.history.event import Event, Invocation
-from gong.history.pairing import NEMESIS, NO_PROCESS, describe_process
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Event, Invocation
+lazy from gong.history.pairing import NEMESIS, NO_PROCESS, describe_process
 
-Lined = tuple[int, Event]
+type Lined = tuple[int, Event]
 
 _UNKNOWN: Final = -1
 """What some recorders write as the time when they do not know it."""

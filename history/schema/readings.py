@@ -14,11 +14,11 @@ from typing import Any, Final, cast
 from msgspec import structs
 
 from gong.history.columns import OperationsView
-from gong.history.errors import HistoryError
 from gong.history.history import History
 from gong.history.operation import Operation
-from gong.history.positions import place
-from gong.history.schema.keyed import are_pairs, by_key, repeats_keys
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.positions import place
+lazy from gong.history.schema.keyed import are_pairs, by_key, repeats_keys
 
 _SPLIT: Final = (
     "values are read as [key value] pairs, the way Jepsen writes independent keys, and each key "

@@ -14,19 +14,19 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from gong.history.errors import HistoryError
-from gong.history.event import KINDS, Event, Value
-from gong.history.history import History, Omitted, history_of
-from gong.history.pairing import NEMESIS
-from gong.history.schema.dialects import Dialect, EventDialect, FinishedDialect
-from gong.history.schema.fields import IGNORED, Record, describe_fields, plain, unitless_time
-from gong.history.schema.finished import Finished, ranked
-from gong.history.schema.header import Records, take_header
-from gong.history.schema.kinds import is_finished
-from gong.history.schema.ordering import Lined, in_order
-from gong.history.schema.times import SECOND_NS, is_never
-from gong.history.schema.unknown_fields import IgnoredFields
-from gong.history.values import PLAIN, check_value, shown
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import KINDS, Event, Value
+lazy from gong.history.history import History, Omitted, history_of
+lazy from gong.history.pairing import NEMESIS
+lazy from gong.history.schema.dialects import Dialect, EventDialect, FinishedDialect
+lazy from gong.history.schema.fields import IGNORED, Record, describe_fields, plain, unitless_time
+lazy from gong.history.schema.finished import Finished, ranked
+lazy from gong.history.schema.header import Records, take_header
+lazy from gong.history.schema.kinds import is_finished
+lazy from gong.history.schema.ordering import Lined, in_order
+lazy from gong.history.schema.times import SECOND_NS, is_never
+lazy from gong.history.schema.unknown_fields import IgnoredFields
+lazy from gong.history.values import PLAIN, check_value, shown
 
 
 def json_value(_: str, value: Value) -> Value:

@@ -8,10 +8,10 @@ from typing import Final, Self
 import msgspec
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError
-from gong.history.event import Value
 from gong.history.schema import fields
-from gong.history.schema.fields import Record
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.event import Value
+lazy from gong.history.schema.fields import Record
 
 RECORDS: Final = "records"
 """The NAME whose PATH names the array that holds the history."""

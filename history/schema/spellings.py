@@ -6,10 +6,10 @@ It is derived from the lists that the Python reader uses, so a name that is adde
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from gong.history.event import KINDS
 from gong.history.files.columnar import IS_NATIVE
 from gong.history.schema import fields
-from gong.history.schema.kinds import MEANINGS, RETURNED
+lazy from gong.history.event import KINDS
+lazy from gong.history.schema.kinds import MEANINGS, RETURNED
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.history._native import Spellings

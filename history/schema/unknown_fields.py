@@ -11,7 +11,6 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
-from gong.history.errors import HistoryError
 from gong.history.operation import (
     WITH_ARGUMENT,
     WITHOUT_ARGUMENT,
@@ -20,8 +19,9 @@ from gong.history.operation import (
     is_log_transaction,
     is_transaction,
 )
-from gong.history.schema.fields import AROUND_KEYS, Record, describe_fields, plain
-from gong.history.values import shown
+lazy from gong.history.errors import HistoryError
+lazy from gong.history.schema.fields import AROUND_KEYS, Record, describe_fields, plain
+lazy from gong.history.values import shown
 
 _ASKED_WITH_VALUE: Final = WITH_ARGUMENT | {"add", "contains", "insert", "remove"}
 """Operations that take an argument, including those of sets and counters, whose result may differ

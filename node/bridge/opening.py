@@ -13,6 +13,7 @@ from gong.node.bridge.blocks import OutermostBlock
 from gong.node.bridge.callers import BlockingCaller, Caller, finish
 from gong.node.bridge.proxies import Blocking, Proxy
 from gong.node.bridge.thread import TrioThread
+lazy from gong.node.bridge.asyncio_caller import AsyncioCaller
 
 
 @dataclass(eq=False)
@@ -35,9 +36,6 @@ class Opening[T, BlockingT: Blocking]:
     async def __aenter__(self) -> T:
         if trio.lowlevel.in_trio_task():
             return await self.manager.__aenter__()
-        # Importing asyncio would slow down the start of all other programs.
-        from gong.node.bridge.asyncio_caller import AsyncioCaller  # noqa: PLC0415
-
         return cast("T", await self._enter(AsyncioCaller(), self.proxy))
 
     async def __aexit__(

@@ -7,7 +7,7 @@ are shared by the protocols.
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

@@ -47,6 +47,8 @@ from gong.node.runtime.protocol import protocol_of, settings_of
 from gong.node.runtime.wiring import Replica
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.types import ReplicaId, ReplicaInfo, Role
+lazy from gong.node.runtime.monitoring.metrics import ReplicaMetrics
+lazy from gong.node.runtime.monitoring.metricsport import MetricsPort
 
 __all__ = ["Replica", "open_replica"]
 
@@ -153,10 +155,6 @@ async def _start_metrics(nursery: trio.Nursery, replica: Replica) -> None:
     address = replica.own.metrics_address
     if address is None:
         return
-    # Imported lazily, so that a replica without a metrics port starts faster.
-    from gong.node.runtime.monitoring.metrics import ReplicaMetrics  # noqa: PLC0415
-    from gong.node.runtime.monitoring.metricsport import MetricsPort  # noqa: PLC0415
-
     page = ReplicaMetrics(replica)
     serve = MetricsPort(page, replica=replica.replica, obstacle=replica.obstacle).serve
     await listen(nursery, address, serve, port="metrics", counters=replica.counters, at=address)

@@ -12,6 +12,8 @@ from contextlib import ExitStack, contextmanager
 from typing import Final
 
 from gong.node.errors import ConfigError
+lazy from gong.node.tuning import scheduler_wakeup, time_slice
+lazy from gong.node.tuning.huge_pages import ask_for_huge_pages
 
 VARIABLE: Final = "GONG_TUNING"
 
@@ -42,8 +44,6 @@ def enabled() -> frozenset[str]:
 
 def tune_memory() -> None:
     """Tune the allocators of this process. Call this before importing the code that will run."""
-    from gong.node.tuning.huge_pages import ask_for_huge_pages  # noqa: PLC0415 - loads C++
-
     if chosen := enabled() & {"huge-pages", "malloc"}:
         ask_for_huge_pages(for_python="huge-pages" in chosen, for_malloc="malloc" in chosen)
 
@@ -51,8 +51,6 @@ def tune_memory() -> None:
 @contextmanager
 def tuned_scheduling() -> Iterator[None]:
     """Tune how the kernel schedules this thread. Helper threads end with the block."""
-    from gong.node.tuning import scheduler_wakeup, time_slice  # noqa: PLC0415 - after `tune_memory`
-
     chosen = enabled()
     with ExitStack() as stack:
         if "time-slice" in chosen:

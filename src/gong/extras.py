@@ -4,6 +4,7 @@ import shlex
 import sys
 from importlib.util import find_spec
 from pathlib import Path
+lazy from importlib.metadata import requires
 
 
 def install_command(extra: str) -> str:
@@ -12,8 +13,6 @@ def install_command(extra: str) -> str:
     It names the packages of the extra, and never gong. Installing gong from its source again would
     take minutes, and the name `gong` on PyPI does not belong to this project.
     """
-    from importlib.metadata import requires  # noqa: PLC0415 - it would delay every `gong check`
-
     packages = []
     for requirement in requires("gong") or ():
         package, _, marker = requirement.partition(";")

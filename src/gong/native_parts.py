@@ -10,6 +10,7 @@ import sys
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
+lazy import sysconfig
 
 SUPERVISOR_MACHINES: Final = ("x86_64", "aarch64")
 """The values of `platform.machine()` for which the supervisor is built on Linux."""
@@ -62,8 +63,6 @@ def why_missing(part: str) -> str:
 
 def missing_parts() -> dict[str, str]:
     """Return the parts that this platform could have but lacks, each with the reason."""
-    import sysconfig  # noqa: PLC0415 - every command imports this module
-
     has_glibc = sys.platform == "linux" and platform.libc_ver()[0] == "glibc"
     is_possible = dict.fromkeys(_MODULES, True) | {
         "node_native": not sysconfig.get_config_var("Py_GIL_DISABLED"),  # it needs the GIL

@@ -70,7 +70,7 @@ def test_gong_itself_and_its_pytest_plugin_import_nothing_of_its_parts() -> None
     loaded = imported_by("import gong, gong.harness.simulation.pytest_plugin")
     ours = {name for name in loaded if name.startswith("gong.")}
     assert ours == {
-        "gong.on_demand",
+        "gong.packages",
         "gong.harness",
         "gong.harness.simulation",
         "gong.harness.simulation.pytest_plugin",
@@ -85,11 +85,11 @@ def test_lazy_exports_match_the_names_that_a_type_checker_sees(package: str) -> 
     seen = {
         name.name: source.module
         for source in ast.walk(tree)
-        if isinstance(source, ast.ImportFrom) and source.module != "gong.on_demand"
+        if isinstance(source, ast.ImportFrom) and source.module != "gong.packages"
         for name in source.names
         if name.asname
     }
-    assert set(module.__all__) == set(seen)
+    assert sorted(module.__all__) == sorted(seen)
     assert seen.keys() <= set(dir(module))
     for name, source in seen.items():
         assert getattr(module, name) is getattr(import_module(str(source)), name)

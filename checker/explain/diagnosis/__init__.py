@@ -8,4 +8,4 @@ starts from a few suspects, usually the shrunk core, and compares each with all 
 findings are therefore true of the whole history. Each comparison takes about linear time.
 """
 
-from gong.checker.explain.diagnosis.dispatch import diagnose as diagnose
+lazy from gong.checker.explain.diagnosis.dispatch import diagnose as diagnose

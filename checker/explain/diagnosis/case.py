@@ -5,10 +5,10 @@ from math import inf
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import Mention, mention
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.explain.findings import Mention, mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 
 class Case(Struct, frozen=True):

@@ -4,13 +4,13 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable
 from math import inf
 
-from gong.checker.explain import findings
-from gong.checker.explain.diagnosis.case import Case, end, start
-from gong.checker.explain.findings import Finding, precedence
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import INSERTS, REMOVALS
-from gong.checker.values import Value, token
-from gong.history import Operation
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.diagnosis.case import Case, end, start
+lazy from gong.checker.explain.findings import Finding, precedence
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import INSERTS, REMOVALS
+lazy from gong.checker.values import Value, token
+lazy from gong.history import Operation
 
 
 class _Items:

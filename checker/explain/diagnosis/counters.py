@@ -4,13 +4,13 @@ from functools import reduce
 from math import inf, nan
 from typing import Final
 
-from gong.checker.explain import findings
-from gong.checker.explain.diagnosis.case import Case, end, start
-from gong.checker.explain.findings import Finding, Mention
-from gong.checker.limits import watched
-from gong.checker.models.counter import Counter, plain_sum
-from gong.checker.models.float_sum import FloatSum
-from gong.history import Operation
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.diagnosis.case import Case, end, start
+lazy from gong.checker.explain.findings import Finding, Mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.counter import Counter, plain_sum
+lazy from gong.checker.models.float_sum import FloatSum
+lazy from gong.history import Operation
 
 _ADDS_MAX: Final = 4
 """An explanation lists up to this many adds. If there are more, it lists the last and counts the others."""

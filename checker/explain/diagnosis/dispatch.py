@@ -3,12 +3,12 @@
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 
-from gong.checker.explain.diagnosis import collections, counters, lists, locks, registers, sets
-from gong.checker.explain.diagnosis.case import Case, end
-from gong.checker.explain.findings import Finding
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.history import Operation
+lazy from gong.checker.explain.diagnosis import collections, counters, lists, locks, registers, sets
+lazy from gong.checker.explain.diagnosis.case import Case, end
+lazy from gong.checker.explain.findings import Finding
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.history import Operation
 
 _SUSPECTS_MAX: Final = 8
 """Only this many suspects are tried, because each costs a pass over the history."""

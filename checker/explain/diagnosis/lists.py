@@ -4,12 +4,12 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable
 from itertools import pairwise
 
-from gong.checker.explain import findings
-from gong.checker.explain.diagnosis.case import Case, end, first_after, start
-from gong.checker.explain.findings import Finding, precedence
-from gong.checker.limits import watched
-from gong.checker.values import token
 from gong.history import Operation
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.diagnosis.case import Case, end, first_after, start
+lazy from gong.checker.explain.findings import Finding, precedence
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import token
 
 _Appends = dict[Hashable, list[Operation]]
 

@@ -1,9 +1,9 @@
 """Diagnoses locks by counting acquires and releases."""
 
-from gong.checker.explain import findings
-from gong.checker.explain.diagnosis.case import Case, end
-from gong.checker.explain.findings import Finding
-from gong.history import Operation
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.diagnosis.case import Case, end
+lazy from gong.checker.explain.findings import Finding
+lazy from gong.history import Operation
 
 
 def diagnose(case: Case, culprit: Operation) -> Finding | None:

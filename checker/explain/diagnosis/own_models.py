@@ -7,19 +7,19 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.errors import ModelError
-from gong.checker.explain.findings import Difference, Differs, Mention, mention
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, Model, State
-from gong.checker.models.classes.model import class_model
-from gong.checker.models.classes.snapshots import restored
-from gong.checker.models.source.comparisons import Comparisons, FailedComparison
-from gong.checker.models.source.terms import ABSENT, ANY, field
-from gong.checker.support.distance import Distance
-from gong.checker.support.records import field_names, fields_of
-from gong.checker.support.shrink_steps import Part, PartKind
-from gong.checker.values import ELLIPSIS, Value, scalars, show, token
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.explain.findings import Difference, Differs, Mention, mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ILLEGAL, Model, State
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.models.classes.snapshots import restored
+lazy from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+lazy from gong.checker.models.source.terms import ABSENT, ANY, field
+lazy from gong.checker.support.distance import Distance
+lazy from gong.checker.support.records import field_names, fields_of
+lazy from gong.checker.support.shrink_steps import Part, PartKind
+lazy from gong.checker.values import ELLIPSIS, Value, scalars, show, token
+lazy from gong.history import Operation
 
 _STATES_MAX: Final = 200
 """The number of states that are compared with a result."""

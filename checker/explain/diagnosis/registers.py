@@ -4,13 +4,13 @@ from collections.abc import Hashable
 from math import inf
 from typing import Final
 
-from gong.checker.explain import findings
-from gong.checker.explain.diagnosis.case import Case, end, first_after, last_undisturbed, start
-from gong.checker.explain.findings import Finding
-from gong.checker.limits import watched
-from gong.checker.model import ANYWHERE
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.diagnosis.case import Case, end, first_after, last_undisturbed, start
+lazy from gong.checker.explain.findings import Finding
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ANYWHERE
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 _RIVALS_MAX: Final = 8
 """The number of other cas operations from the same value that a cas is compared with."""

@@ -3,13 +3,13 @@
 from collections import Counter, defaultdict
 from collections.abc import Hashable
 
-from gong.checker.explain import findings
-from gong.checker.explain.diagnosis.case import Case, end, first_after, last_undisturbed, start
-from gong.checker.explain.findings import Finding, Mention
-from gong.checker.limits import watched
-from gong.checker.model import UNKNOWN
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.diagnosis.case import Case, end, first_after, last_undisturbed, start
+lazy from gong.checker.explain.findings import Finding, Mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import UNKNOWN
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 
 def diagnose(case: Case, culprit: Operation) -> Finding | None:

@@ -1,8 +1,8 @@
 """Words for queues, stacks and priority queues."""
 
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Mention, Precedence
+from functools import singledispatch
+from typing import Final
+
 from gong.checker.explain.wording.phrases import (
     Words,
     all_of,
@@ -10,14 +10,19 @@ from gong.checker.explain.wording.phrases import (
     precedes,
     sentences,
     times,
-    words_for,
+    unworded,
 )
-from gong.checker.explain.wording.timeline import Timeline, collection_noun
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import INSERTS, an_operation
-from gong.checker.values import show, token
-from gong.plurals import count_of
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import Mention, Precedence
+lazy from gong.checker.explain.wording.timeline import Timeline, collection_noun
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import INSERTS, an_operation
+lazy from gong.checker.values import show, token
+lazy from gong.plurals import count_of
+
+words_for: Final = singledispatch(unworded)
 
 
 def _rule(model: Model) -> str:

@@ -1,12 +1,13 @@
 """Assembles an explanation from a finding's timeline and the words for its kind."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from types import ModuleType
 from typing import Final
 
-from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.findings import ACROSS_KEYS, WHOLE, Finding, Mention, Scope, mentions_in
-from gong.checker.explain.optional import optional
-from gong.checker.explain.wording import (  # noqa: F401 - each registers its findings with `words_for`
+lazy from gong.checker.explain.explanation import Anomaly, Explanation
+lazy from gong.checker.explain.optional import optional
+lazy from gong.checker.explain.wording import (
     collections,
     counters,
     lists,
@@ -16,9 +17,9 @@ from gong.checker.explain.wording import (  # noqa: F401 - each registers its fi
     sequential,
     sets_and_locks,
 )
-from gong.checker.explain.wording.phrases import all_of, sentences, words_for
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.values import ELLIPSIS, Value, show, show_apart
+lazy from gong.checker.explain.wording.phrases import Words, all_of, sentences, unworded
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.values import ELLIPSIS, Value, show, show_apart
 
 _COMPARED_MAX: Final = 20
 """The values of so many of the last steps are compared, because formatting a long value is slow."""
@@ -53,6 +54,24 @@ def _in_words(
         reason=sentences(reason, _hidden_difference(listed, timeline), *_limits(scope, timeline)),
         culprit=index,
     )
+
+
+def words_for(finding: Finding, timeline: Timeline) -> Words:
+    """Return the words for a finding."""
+    return wording_of(type(finding))(finding, timeline)
+
+
+def wording_of(kind: type[Finding]) -> Callable[[Finding, Timeline], Words]:
+    """Return the function for this kind of finding, from the family that has one."""
+    found = (family.words_for.dispatch(kind) for family in _families())
+    return next((one for one in found if one is not unworded), unworded)
+
+
+def _families() -> Iterator[ModuleType]:
+    """The most common come first, so that the others need not be imported."""
+    yield from (search, own_models)
+    yield registers
+    yield from (collections, counters, lists, sequential, sets_and_locks)
 
 
 def _hidden_difference(listed: Sequence[Mention], timeline: Timeline) -> str:

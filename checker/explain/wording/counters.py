@@ -1,12 +1,17 @@
 """Words for counters."""
 
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Mention
-from gong.checker.explain.wording.phrases import Words, sentences, words_for
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.values import show
-from gong.plurals import count_of
+from functools import singledispatch
+from typing import Final
+
+from gong.checker.explain.wording.phrases import Words, sentences, unworded
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import Mention
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.values import show
+lazy from gong.plurals import count_of
+
+words_for: Final = singledispatch(unworded)
 
 
 def _is_exact(read: Mention) -> bool:

@@ -1,9 +1,9 @@
 """Words for lists and strings that grow by appending and are read as a whole."""
 
 from collections.abc import Hashable
+from functools import singledispatch
+from typing import Final
 
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.phrases import (
     Words,
     is_observer,
@@ -11,11 +11,15 @@ from gong.checker.explain.wording.phrases import (
     precedes,
     sentences,
     times,
-    words_for,
+    unworded,
 )
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.models.built_in import traits_of
-from gong.checker.values import show
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.values import show
+
+words_for: Final = singledispatch(unworded)
 
 
 @words_for.register

@@ -1,13 +1,16 @@
 """The words for a result that differs from what a user's model expects."""
 
+from functools import singledispatch
 from typing import Final
 
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Difference
-from gong.checker.explain.wording.phrases import Words, all_of, allowing_for, sentences, words_for
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.values import ELLIPSIS, Value, show
+from gong.checker.explain.wording.phrases import Words, all_of, allowing_for, sentences, unworded
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import Difference
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.values import ELLIPSIS, Value, show
+
+words_for: Final = singledispatch(unworded)
 
 _SUSPECTED: Final = "suspected violation"
 

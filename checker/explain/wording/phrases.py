@@ -1,17 +1,16 @@
-"""The phrases that all families of models share, and the table of words for each kind of finding."""
+"""The phrases that all families of models share."""
 
 from collections.abc import Hashable, Iterable
-from functools import singledispatch
 from typing import Final, NamedTuple
 
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Finding, Mention, Precedence
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.model import Model, State
-from gong.checker.values import show
-from gong.history import Operation
-from gong.plurals import count_of
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import Finding, Mention, Precedence
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.model import Model, State
+lazy from gong.checker.values import show
+lazy from gong.history import Operation
+lazy from gong.plurals import count_of
 
 _CHOICES_MAX: Final = 8
 """The number of choices that are listed before "and n more". A reader compares a handful at most."""
@@ -26,10 +25,9 @@ class Words(NamedTuple):
     reason: str
 
 
-@singledispatch
-def words_for(finding: Finding, timeline: Timeline) -> Words:
-    """Return the words for a finding. Each kind of finding registers a function."""
-    raise TypeError(f"no wording is registered for {finding}")
+def unworded(finding: Finding, timeline: Timeline) -> Words:
+    """The default of each family's table, which has a function for each of its kinds of finding."""
+    raise TypeError(f"there is no wording for {finding}")
 
 
 def sentences(*parts: str) -> str:

@@ -1,10 +1,9 @@
 """Words for objects that hold one value: registers, and the keys of a key-value store."""
 
 from collections.abc import Hashable
+from functools import singledispatch
+from typing import Final
 
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Mention
 from gong.checker.explain.wording.phrases import (
     Words,
     describe_value,
@@ -12,12 +11,17 @@ from gong.checker.explain.wording.phrases import (
     missing_write,
     precedes,
     sentences,
-    words_for,
+    unworded,
 )
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.models.names import an_operation
-from gong.checker.models.swaps import Swapped
-from gong.checker.values import show, token
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import Mention
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.models.names import an_operation
+lazy from gong.checker.models.swaps import Swapped
+lazy from gong.checker.values import show, token
+
+words_for: Final = singledispatch(unworded)
 
 
 def _proofs(proofs: tuple[findings.ObservedEffect, ...], timeline: Timeline) -> list[str]:

@@ -1,22 +1,25 @@
 """Words for the findings of the general search, which serves every model."""
 
 from contextlib import suppress
+from functools import singledispatch
 from itertools import islice
 from typing import Final
 
-from gong.checker.errors import ModelError, VariantError
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Mention
-from gong.checker.explain.wording.collections import unexplained_removal
-from gong.checker.explain.wording.phrases import Words, allowing_for, sentences, states, words_for
-from gong.checker.explain.wording.sets_and_locks import unexplained_lock
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.limits import LimitReached
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.classes.model import class_model
-from gong.checker.values import show
-from gong.history.operation import READS
+from gong.checker.explain.wording.phrases import Words, allowing_for, sentences, states, unworded
+lazy from gong.checker.errors import ModelError, VariantError
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import Mention
+lazy from gong.checker.explain.wording.collections import unexplained_removal
+lazy from gong.checker.explain.wording.sets_and_locks import unexplained_lock
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.limits import LimitReached
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.values import show
+lazy from gong.history.operation import READS
+
+words_for: Final = singledispatch(unworded)
 
 _EXPECTED_MAX: Final = 3
 

@@ -1,12 +1,15 @@
 """Words for sequential consistency and multi-dispatch linearizability, whose violations may span keys."""
 
+from functools import singledispatch
 from typing import Final
 
-from gong.checker.explain import findings
-from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.findings import EdgeKind
-from gong.checker.explain.wording.phrases import Words, is_over, sentences, states, words_for
-from gong.checker.explain.wording.timeline import Timeline
+from gong.checker.explain.wording.phrases import Words, is_over, sentences, states, unworded
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.timeline import Timeline
+
+words_for: Final = singledispatch(unworded)
 
 _CONSTRAINTS: Final = {
     False: "each process's order",

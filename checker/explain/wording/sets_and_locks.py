@@ -1,11 +1,10 @@
 """Words for things that are either present or absent: an element of a set, and the holder of a lock."""
 
+from functools import singledispatch
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from gong.checker.explain import findings
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import Mention, Precedence
 from gong.checker.explain.wording.phrases import (
     Words,
     all_of,
@@ -13,11 +12,15 @@ from gong.checker.explain.wording.phrases import (
     missing_write,
     precedes,
     sentences,
-    words_for,
+    unworded,
 )
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.values import show, token
-from gong.plurals import count_of
+lazy from gong.checker.explain import findings
+lazy from gong.checker.explain.findings import Mention, Precedence
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.values import show, token
+lazy from gong.plurals import count_of
+
+words_for: Final = singledispatch(unworded)
 
 
 class _Terms(NamedTuple):

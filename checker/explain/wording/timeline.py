@@ -6,15 +6,15 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.explain.explanation import TimelineStep
-from gong.checker.explain.findings import Mention, Scope
-from gong.checker.model import UNKNOWN, Model, defines
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import an_operation
-from gong.checker.models.swaps import Swapped
-from gong.checker.values import show
-from gong.history import Operation, Outcome, positions
+lazy from gong.checker.explain.explanation import TimelineStep
+lazy from gong.checker.explain.findings import Mention, Scope
+lazy from gong.checker.model import UNKNOWN, Model, defines
+lazy from gong.checker.models.built_in import traits_of
 lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.models.names import an_operation
+lazy from gong.checker.models.swaps import Swapped
+lazy from gong.checker.values import show
+lazy from gong.history import Operation, Outcome, positions
 
 THEN: Final = "Then "
 """The opening of a step that started after the previous step had ended."""

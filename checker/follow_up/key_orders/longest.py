@@ -11,11 +11,11 @@ from itertools import product
 from math import inf
 from typing import Final, NamedTuple
 
-from gong.checker.explain.diagnosis.case import end
-from gong.checker.follow_up.key_orders.replay import StateCursor
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, Model, State
-from gong.history import History, Operation
+lazy from gong.checker.explain.diagnosis.case import end
+lazy from gong.checker.follow_up.key_orders.replay import StateCursor
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ILLEGAL, Model, State
+lazy from gong.history import History, Operation
 
 _DEPTHS: Final = (0, 8, 64)
 """How many operations at the end of the order each round of the search takes back."""

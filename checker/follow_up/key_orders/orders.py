@@ -11,23 +11,23 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.budget import Budget, Meter, with_memory_limit
-from gong.checker.explain.diagnosis.case import end
-from gong.checker.follow_up.key_orders.longest import Longest, longest_order
-from gong.checker.follow_up.key_orders.prefixes import check_until, last_valid
-from gong.checker.follow_up.key_orders.replay import InvalidOrderError, StateCursor
-from gong.checker.follow_up.other_keys import indices_by_key, order_by_zones
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.suspect_answers import placeholders_as_values
-from gong.checker.limits import LimitReached, current_meter, limited
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.linearizability.search.prepare import validate_against_model
-from gong.checker.model import Model, State, defines
-from gong.checker.models.built_in import is_built_in
-from gong.checker.support.user_code import described
-from gong.checker.values import show, value_of
-from gong.checker.verdict import Counterexample
-from gong.history import History
+lazy from gong.checker.budget import Budget, Meter, with_memory_limit
+lazy from gong.checker.explain.diagnosis.case import end
+lazy from gong.checker.follow_up.key_orders.longest import Longest, longest_order
+lazy from gong.checker.follow_up.key_orders.prefixes import check_until, last_valid
+lazy from gong.checker.follow_up.key_orders.replay import InvalidOrderError, StateCursor
+lazy from gong.checker.follow_up.other_keys import indices_by_key, order_by_zones
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.suspect_answers import placeholders_as_values
+lazy from gong.checker.limits import LimitReached, current_meter, limited
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.linearizability.search.prepare import validate_against_model
+lazy from gong.checker.model import Model, State, defines
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.support.user_code import described
+lazy from gong.checker.values import show, value_of
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import History
 
 _STATES_S: Final = 2.0
 _STATE_S: Final = 50e-6

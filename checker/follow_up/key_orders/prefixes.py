@@ -7,15 +7,15 @@ The key may have had no valid order long before that.
 from collections.abc import Sequence
 from math import inf
 
-from gong.checker import pipeline
-from gong.checker.budget import Meter
-from gong.checker.errors import OperationError
-from gong.checker.input.prefix import as_of
-from gong.checker.limits import LimitReached, watched
-from gong.checker.model import Model
-from gong.checker.stages.case import Options
-from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided
-from gong.history import Operation, Outcome
+lazy from gong.checker import pipeline
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.prefix import as_of
+lazy from gong.checker.limits import LimitReached, watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.stages.case import Options
+lazy from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided
+lazy from gong.history import Operation, Outcome
 
 
 def check_until(

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from typing import Final
 
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.model import ILLEGAL, Model, State
-from gong.history import History
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.model import ILLEGAL, Model, State
+lazy from gong.history import History
 
 _LOOK_BACK: Final = 200
 """How many operations are searched for one that overwrites the state, so that the rest can be skipped."""

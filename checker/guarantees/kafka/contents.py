@@ -6,13 +6,13 @@ from itertools import compress, count
 from operator import ne
 from typing import Final
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import times
-from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
-from gong.checker.guarantees.kafka.wording import entry_line, merged, offset_line, send_line
-from gong.checker.guarantees.tally import Line, Tally
-from gong.checker.limits import watched
-from gong.checker.values import show
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.phrases import times
+lazy from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
+lazy from gong.checker.guarantees.kafka.wording import entry_line, merged, offset_line, send_line
+lazy from gong.checker.guarantees.tally import Line, Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import show
 
 INCONSISTENT_OFFSET: Final = "inconsistent offset"
 ABORTED_READ: Final = "aborted read"

@@ -11,12 +11,20 @@ It is therefore small, and empty if no transaction both sends and polls.
 from itertools import pairwise
 from operator import attrgetter
 
-from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
-from gong.checker.guarantees.rows import Row
-from gong.checker.guarantees.tally import Tally
-from gong.checker.limits import watched
-from gong.checker.transactions.graph import WR, WW, Arcs, Edge, arcs_of, components, shortest_path
-from gong.checker.values import show
+lazy from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
+lazy from gong.checker.guarantees.rows import Row
+lazy from gong.checker.guarantees.tally import Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.transactions.graph import (
+    WR,
+    WW,
+    Arcs,
+    Edge,
+    arcs_of,
+    components,
+    shortest_path,
+)
+lazy from gong.checker.values import show
 
 
 class Dependencies:

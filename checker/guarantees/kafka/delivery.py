@@ -7,11 +7,11 @@ from itertools import accumulate
 from math import inf
 from typing import Final
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.guarantees.final_reads import last_update
-from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
-from gong.checker.guarantees.kafka.order import lowest_successors, offset_or_last
-from gong.checker.guarantees.kafka.wording import (
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.final_reads import last_update
+lazy from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
+lazy from gong.checker.guarantees.kafka.order import lowest_successors, offset_or_last
+lazy from gong.checker.guarantees.kafka.wording import (
     end_line,
     entry_line,
     merged,
@@ -19,15 +19,15 @@ from gong.checker.guarantees.kafka.wording import (
     poll_line,
     send_line,
 )
-from gong.checker.guarantees.tally import Line, Tally
-from gong.checker.limits import watched
-from gong.checker.values import show
-from gong.history import Outcome
-from gong.plurals import count_of
+lazy from gong.checker.guarantees.tally import Line, Tally
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import show
+lazy from gong.history import Outcome
+lazy from gong.plurals import count_of
 
 TORN_TRANSACTION: Final = "torn transaction"
 
-_Evidence = Callable[[], list[Line]]
+type _Evidence = Callable[[], list[Line]]
 """Describes the polls that should have returned a message. Few of these are ever called."""
 
 

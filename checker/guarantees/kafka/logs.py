@@ -8,12 +8,12 @@ from math import inf
 
 from msgspec import Struct
 
-from gong.checker.errors import OperationError
-from gong.checker.guarantees.rows import Row
-from gong.checker.limits import watched
-from gong.checker.values import Value
-from gong.history import HistoryError, Outcome
-from gong.history.history import Completion, CompletionReader
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.guarantees.rows import Row
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import Value
+lazy from gong.history import HistoryError, Outcome
+lazy from gong.history.history import Completion, CompletionReader
 
 
 class Send(Struct, gc=False, eq=False):

@@ -6,18 +6,18 @@ from itertools import accumulate
 from math import inf
 from typing import Final
 
-from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
-from gong.checker.guarantees.kafka.wording import (
+lazy from gong.checker.guarantees.kafka.logs import Log, Logs, Send, deadline
+lazy from gong.checker.guarantees.kafka.wording import (
     merged,
     offset_line,
     offset_lines,
     poll_line,
     send_line,
 )
-from gong.checker.guarantees.tally import Tally, member_name
-from gong.checker.limits import watched
-from gong.checker.values import show
-from gong.history import Outcome
+lazy from gong.checker.guarantees.tally import Tally, member_name
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import show
+lazy from gong.history import Outcome
 
 SKIPPED_MESSAGE: Final = "skipped message"
 NONMONOTONIC_POLL: Final = "nonmonotonic poll"

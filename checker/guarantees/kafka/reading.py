@@ -13,15 +13,15 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import Final
 
-from gong.checker.explain.wording.timeline import place
-from gong.checker.guarantees.final_reads import marked
-from gong.checker.guarantees.kafka.logs import Log, Logs, Send
-from gong.checker.guarantees.rows import Row, RowStream
-from gong.checker.guarantees.tally import integer, member_name, refusal
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.values import Value, show, token
-from gong.history import History, Outcome
+lazy from gong.checker.explain.wording.timeline import place
+lazy from gong.checker.guarantees.final_reads import marked
+lazy from gong.checker.guarantees.kafka.logs import Log, Logs, Send
+lazy from gong.checker.guarantees.rows import Row, RowStream
+lazy from gong.checker.guarantees.tally import integer, member_name, refusal
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import History, Outcome
 
 COMMIT: Final = "commit-offsets"
 LIST_COMMITTED: Final = "list-committed-offsets"

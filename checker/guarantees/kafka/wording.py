@@ -2,11 +2,11 @@
 
 from typing import Final
 
-from gong.checker.guarantees.kafka.logs import Log, Send
-from gong.checker.guarantees.rows import Row
-from gong.checker.guarantees.tally import Line
-from gong.checker.values import show
-from gong.history import Outcome
+lazy from gong.checker.guarantees.kafka.logs import Log, Send
+lazy from gong.checker.guarantees.rows import Row
+lazy from gong.checker.guarantees.tally import Line
+lazy from gong.checker.values import show
+lazy from gong.history import Outcome
 
 _POLL: Final = "a poll"
 _FINAL_POLL: Final = "a final poll"

@@ -7,6 +7,6 @@ built-in model. An engine declines a history with values that column words canno
 Start with `operations`, which defines the input and output of these engines.
 """
 
-from gong.checker.linearizability.columnar.operations import IS_NATIVE
+lazy from gong.checker.linearizability.columnar.operations import IS_NATIVE
 
 __all__ = ["IS_NATIVE"]

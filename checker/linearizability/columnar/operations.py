@@ -4,14 +4,14 @@ from collections.abc import Iterator, Sequence
 from importlib.util import find_spec
 from typing import Final, NamedTuple, overload
 
-from gong.checker.answers import reports_failure
-from gong.checker.limits import is_over, watched
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.values import Value
-from gong.history import History, Operation
 from gong.history.columns import NULL, TEXT, Columns
-from gong.history.files.columnar import columns_of
+lazy from gong.checker.answers import reports_failure
+lazy from gong.checker.limits import is_over, watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.values import Value
+lazy from gong.history import History, Operation
+lazy from gong.history.files.columnar import columns_of
 
 IS_NATIVE: Final = find_spec("gong.checker._native") is not None
 """Whether this build has the native module. If it exists but does not load, that is an error."""

@@ -7,13 +7,13 @@ and where it finds no order it leaves a hint for `gong.checker.linearizability.e
 
 from typing import TYPE_CHECKING, Final
 
-from gong.checker.budget import Meter
-from gong.checker.limits import LimitReached, Watch, check_limits, limited
 from gong.checker.linearizability.columnar.operations import IS_NATIVE, NativeHistory, NativeOrder
-from gong.checker.linearizability.engine import HistoryAccepted, Progress, Task
-from gong.checker.model import Model
-from gong.checker.verdict import Statistics
-from gong.history.columns import Columns
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.limits import LimitReached, Watch, check_limits, limited
+lazy from gong.checker.linearizability.engine import HistoryAccepted, Progress, Task
+lazy from gong.checker.model import Model
+lazy from gong.checker.verdict import Statistics
+lazy from gong.history.columns import Columns
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import Swept, sweep

@@ -12,10 +12,10 @@ from gong.checker.linearizability.columnar.operations import (
     NativeOrder,
     initial_word,
 )
-from gong.checker.linearizability.engine import HistoryAccepted, Progress, Result, Task
-from gong.checker.values import value_of
-from gong.checker.verdict import Statistics, Undecided
-from gong.findings import Kind
+lazy from gong.checker.linearizability.engine import HistoryAccepted, Progress, Result, Task
+lazy from gong.checker.values import value_of
+lazy from gong.checker.verdict import Statistics, Undecided
+lazy from gong.findings import Kind
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import judge_registers

@@ -6,14 +6,14 @@ zones, which is written and tested separately, must find the same violation, and
 
 from dataclasses import replace
 
-from gong.checker.explain.findings import Incompatible, mention
-from gong.checker.explain.wording import explanation_of
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.linearizability.engine import Excerpt, HistoryRefuted, Task
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.specialized.registers.register import RegisterZones
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.verdict import Statistics
+lazy from gong.checker.explain.findings import Incompatible, mention
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.linearizability.engine import Excerpt, HistoryRefuted, Task
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.specialized.registers.register import RegisterZones
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.verdict import Statistics
 
 
 def run(task: Task) -> HistoryRefuted:

@@ -10,16 +10,16 @@ from dataclasses import replace
 from itertools import islice
 from typing import Final
 
-from gong.checker.explain.diagnosis import diagnose
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording import explanation_of
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability.engine import Task
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import REMOVALS
-from gong.checker.verdict import NotLinearizable
-from gong.history import Operation, Outcome
-from gong.history.columns import ABSENT, NULL
+lazy from gong.checker.explain.diagnosis import diagnose
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability.engine import Task
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import REMOVALS
+lazy from gong.checker.verdict import NotLinearizable
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.columns import ABSENT, NULL
 
 _CANDIDATES_MAX: Final = 1_000
 """The number of operations on other keys that are skipped in search of one on the violated key."""

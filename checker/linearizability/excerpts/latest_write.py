@@ -8,19 +8,19 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.input.scope import without_annotations
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.linearizability.engine import Task
-from gong.checker.linearizability.shrink.cut_down import cut_down_within
-from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.work import Facts, Work
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import GETS, OVERWRITES
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.verdict import NotLinearizable
-from gong.history import Operation, Outcome
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.input.scope import without_annotations
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.linearizability.engine import Task
+lazy from gong.checker.linearizability.shrink.cut_down import cut_down_within
+lazy from gong.checker.linearizability.shrink.deletions import apply
+lazy from gong.checker.linearizability.shrink.work import Facts, Work
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import GETS, OVERWRITES
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.verdict import NotLinearizable
+lazy from gong.history import Operation, Outcome
 
 
 def with_latest_write(task: Task, verdict: NotLinearizable) -> NotLinearizable:

@@ -6,19 +6,19 @@ Engines ignore what such a write asked for, so their counterexample has only the
 from dataclasses import replace
 from itertools import chain
 
-from gong.checker.counterexamples import counterexample_of
-from gong.checker.input.beginning import row_of
-from gong.checker.input.guards import cited_by, ended_with
-from gong.checker.input.suspect_answers import written_pair
-from gong.checker.input.value_flow import flow_of
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import GETS, an_operation
-from gong.checker.models.swaps import Swapped
-from gong.checker.values import Value, show, token
-from gong.checker.verdict import Counterexample
-from gong.history import History, Operation, Outcome
+lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.input.beginning import row_of
+lazy from gong.checker.input.guards import cited_by, ended_with
+lazy from gong.checker.input.suspect_answers import written_pair
+lazy from gong.checker.input.value_flow import flow_of
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import GETS, an_operation
+lazy from gong.checker.models.swaps import Swapped
+lazy from gong.checker.values import Value, show, token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import History, Operation, Outcome
 
 
 def with_refused_write(

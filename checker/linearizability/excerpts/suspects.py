@@ -11,20 +11,20 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.explain.findings import WHOLE, Scope
-from gong.checker.explain.wording import explanation_of
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.linearizability.engine import Excerpt, HistoryRefuted, SweepHint, Task
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.per_key.one_key import check_key
-from gong.checker.linearizability.shrink.knowledge import element
-from gong.checker.model import Model
-from gong.checker.models.names import REMOVALS
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.values import token
-from gong.checker.verdict import Statistics
-from gong.history import History, Operation, Outcome
-from gong.history.columns import ABSENT, NULL, Columns
+lazy from gong.checker.explain.findings import WHOLE, Scope
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.linearizability.engine import Excerpt, HistoryRefuted, SweepHint, Task
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.per_key.one_key import check_key
+lazy from gong.checker.linearizability.shrink.knowledge import element
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.names import REMOVALS
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.values import token
+lazy from gong.checker.verdict import Statistics
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import ABSENT, NULL, Columns
 
 _SUSPECTS_SHARE: Final = 2
 """The suspects get half of the time, because they may turn out to be correct."""

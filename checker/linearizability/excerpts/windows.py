@@ -14,23 +14,23 @@ from dataclasses import replace
 from itertools import islice
 from typing import Final
 
-from gong.checker.budget import Meter
-from gong.checker.explain.findings import CounterDecreased, Scope, mention
-from gong.checker.explain.wording import explanation_of
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.linearizability.engine import HistoryRefuted, Task
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.per_key.one_key import check_key
-from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.knowledge import UNSURE, determined_state
-from gong.checker.linearizability.shrink.recheck import model_for_core
-from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
-from gong.checker.model import ILLEGAL, Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.verdict import Statistics
-from gong.history import History, Operation
-from gong.history.columns import ABSENT, NOWHERE, NULL
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.explain.findings import CounterDecreased, Scope, mention
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.linearizability.engine import HistoryRefuted, Task
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.per_key.one_key import check_key
+lazy from gong.checker.linearizability.shrink.deletions import apply
+lazy from gong.checker.linearizability.shrink.knowledge import UNSURE, determined_state
+lazy from gong.checker.linearizability.shrink.recheck import model_for_core
+lazy from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
+lazy from gong.checker.model import ILLEGAL, Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.verdict import Statistics
+lazy from gong.history import History, Operation
+lazy from gong.history.columns import ABSENT, NOWHERE, NULL
 
 LENGTH_MIN: Final = 8
 """The number of returns in the first window."""

@@ -4,21 +4,21 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
-from gong.checker.assumptions import Assumptions
-from gong.checker.budget import Meter
-from gong.checker.errors import OperationError, StepError
-from gong.checker.explain.hard_keys import Suspicion
-from gong.checker.limits import LimitReached, watched
-from gong.checker.linearizability.facts.objects import FactCheck
-from gong.checker.linearizability.search.prepare import validate_against_model
-from gong.checker.linearizability.witness import replay
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict, Witness
-from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
-from gong.findings import Kind
-from gong.history import Operation
-from gong.history.formats.extra_fields import odd_stamp
+lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import OperationError, StepError
+lazy from gong.checker.explain.hard_keys import Suspicion
+lazy from gong.checker.limits import LimitReached, watched
+lazy from gong.checker.linearizability.facts.objects import FactCheck
+lazy from gong.checker.linearizability.search.prepare import validate_against_model
+lazy from gong.checker.linearizability.witness import replay
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict, Witness
+lazy from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
+lazy from gong.findings import Kind
+lazy from gong.history import Operation
+lazy from gong.history.formats.extra_fields import odd_stamp
 
 _TURN: Final = 40
 """The work for each operation in the first turn. With stamps, it decides most of `benchmarks/custom_models/facts.py`."""

@@ -7,21 +7,21 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.errors import StepError
-from gong.checker.explain.diagnosis.own_models import closest_difference
-from gong.checker.explain.explanation import Anomaly, Explanation
-from gong.checker.explain.findings import WHOLE, mention
-from gong.checker.explain.wording.own_models import differs
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.limits import LimitReached
-from gong.checker.linearizability.facts.search import Stuck
-from gong.checker.linearizability.facts.suspects import find_suspect
-from gong.checker.model import ILLEGAL, Model, State, each_of
-from gong.checker.models.built_in import is_built_in
-from gong.checker.stamps import Regression, effects, stamp_of
-from gong.checker.values import show
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.errors import StepError
+lazy from gong.checker.explain.diagnosis.own_models import closest_difference
+lazy from gong.checker.explain.explanation import Anomaly, Explanation
+lazy from gong.checker.explain.findings import WHOLE, mention
+lazy from gong.checker.explain.wording.own_models import differs
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.limits import LimitReached
+lazy from gong.checker.linearizability.facts.search import Stuck
+lazy from gong.checker.linearizability.facts.suspects import find_suspect
+lazy from gong.checker.model import ILLEGAL, Model, State, each_of
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.stamps import Regression, effects, stamp_of
+lazy from gong.checker.values import show
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 RULE: Final = "declared facts"
 

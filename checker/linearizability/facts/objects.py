@@ -5,20 +5,20 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.assumptions import Assumptions
-from gong.checker.explain.hard_keys import HardKey, hard_key
-from gong.checker.limits import LimitReached, watched
-from gong.checker.linearizability.facts.explanation import explain_regression, explain_stuck
-from gong.checker.linearizability.facts.search import FactSearch
-from gong.checker.linearizability.facts.transitions import Transitions
-from gong.checker.linearizability.search.partition import partition
-from gong.checker.linearizability.witness import merge
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.stamps import Regression, Visibility, batching_shards, first_regression
-from gong.checker.verdict import Counterexample, Statistics
-from gong.history import Operation
-from gong.history.schema.times import SECOND_NS
+lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.explain.hard_keys import HardKey, hard_key
+lazy from gong.checker.limits import LimitReached, watched
+lazy from gong.checker.linearizability.facts.explanation import explain_regression, explain_stuck
+lazy from gong.checker.linearizability.facts.search import FactSearch
+lazy from gong.checker.linearizability.facts.transitions import Transitions
+lazy from gong.checker.linearizability.search.partition import partition
+lazy from gong.checker.linearizability.witness import merge
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.stamps import Regression, Visibility, batching_shards, first_regression
+lazy from gong.checker.verdict import Counterexample, Statistics
+lazy from gong.history import Operation
+lazy from gong.history.schema.times import SECOND_NS
 
 ENGINE: Final = "facts"
 

@@ -14,13 +14,13 @@ from math import inf
 from operator import le, or_
 from typing import Final, NamedTuple
 
-from gong.checker.assumptions import Assumptions
-from gong.checker.limits import spend, watched
-from gong.checker.linearizability.facts.transitions import Transitions
-from gong.checker.model import State
-from gong.checker.stamps import Shard, Visibility, kind_of
-from gong.history import Operation
-from gong.history.schema.times import SECOND_NS
+lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.limits import spend, watched
+lazy from gong.checker.linearizability.facts.transitions import Transitions
+lazy from gong.checker.model import State
+lazy from gong.checker.stamps import Shard, Visibility, kind_of
+lazy from gong.history import Operation
+lazy from gong.history.schema.times import SECOND_NS
 
 _POLL_EVERY: Final = 256
 """The number of configurations between two checks of the limits, which is a few milliseconds."""

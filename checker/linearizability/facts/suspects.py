@@ -11,10 +11,10 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from gong.checker.errors import StepError
-from gong.checker.linearizability.facts.search import Stuck
-from gong.checker.model import ILLEGAL, UNKNOWN, Model, State
-from gong.history import Operation
+lazy from gong.checker.errors import StepError
+lazy from gong.checker.linearizability.facts.search import Stuck
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Model, State
+lazy from gong.history import Operation
 
 _STEPS_MAX: Final = 8_000
 """The calls of `step` for all trials, a fraction of a second. Likely updates are tried first."""

@@ -3,10 +3,10 @@
 from collections.abc import Hashable, Sequence
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.model import ILLEGAL, Model, Several, State, each_of
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import ILLEGAL, Model, Several, State, each_of
+lazy from gong.history import Operation
 
 
 class Transitions:

@@ -4,21 +4,22 @@ from collections import Counter
 from collections.abc import Hashable
 from dataclasses import replace
 
-from gong.checker.explain.hard_keys import hard_key
-from gong.checker.limits import LimitReached, watched
-from gong.checker.linearizability.columnar.operations import operations_at
-from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.per_key.one_key import Found, check_key
-from gong.checker.linearizability.search.coupled_keys import CoupledKeys
-from gong.checker.linearizability.search.general import OutOfBudget
-from gong.checker.linearizability.search.partition import effort, partition
-from gong.checker.linearizability.witness import merge
-from gong.checker.model import defines
-from gong.checker.support.progress import note_key
-from gong.checker.verdict import Counterexample, Statistics, Undecided
-from gong.findings import Kind
-from gong.history import Operation
+lazy from gong.checker.explain.hard_keys import hard_key
+lazy from gong.checker.limits import LimitReached, watched
+lazy from gong.checker.linearizability.columnar.operations import operations_at
+lazy from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.per_key import parallel
+lazy from gong.checker.linearizability.per_key.one_key import Found, check_key
+lazy from gong.checker.linearizability.search.coupled_keys import CoupledKeys
+lazy from gong.checker.linearizability.search.general import OutOfBudget
+lazy from gong.checker.linearizability.search.partition import effort, partition
+lazy from gong.checker.linearizability.witness import merge
+lazy from gong.checker.model import defines
+lazy from gong.checker.support.progress import note_key
+lazy from gong.checker.verdict import Counterexample, Statistics, Undecided
+lazy from gong.findings import Kind
+lazy from gong.history import Operation
 
 
 def run(task: Task) -> HistoryAccepted | HistoryRefuted | Undecided:
@@ -56,8 +57,6 @@ class _Keys:
         if len(todo) > 1:
             todo.sort(key=lambda key: effort(self._parts[key]))
         if task.executor is not None and len(todo) > 1:
-            from gong.checker.linearizability.per_key import parallel  # noqa: PLC0415 - slow to import
-
             parts = [(key, self._parts[key]) for key in todo]
             executor, model = task.executor, self._model
             for judged in parallel.check_in_parallel(executor, parts, model, task.search, meter):

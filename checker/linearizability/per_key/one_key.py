@@ -1,14 +1,14 @@
 """Check the operations of one key. This is the only loop over the Python engines of a plan."""
 
-from gong.checker.budget import Meter
-from gong.checker.limits import LimitReached, StoppedAt, limited
-from gong.checker.linearizability import lazy_engines
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
-from gong.checker.linearizability.plan import key_engines, plan_of
-from gong.checker.linearizability.search.coupled_keys import CoupledKeys
 from gong.checker.linearizability.search.general import OutOfBudget
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.limits import LimitReached, StoppedAt, limited
+lazy from gong.checker.linearizability import lazy_engines
+lazy from gong.checker.linearizability.plan import key_engines, plan_of
+lazy from gong.checker.linearizability.search.coupled_keys import CoupledKeys
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 Found = Accepted | Refuted | OutOfBudget
 

@@ -13,15 +13,15 @@ from typing import Final
 from msgspec import msgpack
 from msgspec.structs import replace
 
-from gong.checker.budget import Budget, Meter
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.per_key.one_key import Found, check_key
-from gong.checker.linearizability.search import REFERENCE
-from gong.checker.linearizability.search.general import OutOfBudget
-from gong.checker.model import Model
-from gong.checker.values import Value
 from gong.history import Operation
+lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.per_key.one_key import Found, check_key
+lazy from gong.checker.linearizability.search import REFERENCE
+lazy from gong.checker.linearizability.search.general import OutOfBudget
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import Value
 
 Part = tuple[Hashable, list[Operation]]
 Packed = bytes | list[list[Operation]]

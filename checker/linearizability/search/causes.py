@@ -15,7 +15,7 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.findings import (
     InvalidPrefix,
     Mention,
     NoLinearizationPoint,
@@ -25,13 +25,13 @@ from gong.checker.explain.findings import (
     Undone,
     unknown_updates,
 )
-from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.table import IMPOSSIBLE
-from gong.checker.linearizability.search.wing_gong import SearchStuck
-from gong.checker.model import UNKNOWN
-from gong.checker.models.built_in import traits_of
-from gong.history import Operation
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE
+lazy from gong.checker.linearizability.search.wing_gong import SearchStuck
+lazy from gong.checker.model import UNKNOWN
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.history import Operation
 
 _NEIGHBOURS_MAX: Final = 12
 """The maximum number of operations near the culprit to cite. A report can show more context."""

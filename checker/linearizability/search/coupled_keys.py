@@ -9,16 +9,16 @@ known to be independent (locality: Herlihy & Wing 1990, theorem 1).
 
 from collections.abc import Callable, Hashable
 
-from gong.checker.errors import StepError
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.witness import merge, validate_order
 from gong.checker.model import ILLEGAL, Action, Model, Several, State, several
 from gong.checker.models.built_in import Record, has_record
-from gong.checker.values import show, token
 from gong.history import Operation
+lazy from gong.checker.errors import StepError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.witness import merge, validate_order
+lazy from gong.checker.values import show, token
 
-KeyCheck = Callable[[list[Operation], Model], tuple[str, Accepted | Refuted | object]]
+type KeyCheck = Callable[[list[Operation], Model], tuple[str, Accepted | Refuted | object]]
 """A function that checks one subhistory and returns the engine's label and its result."""
 
 

@@ -11,9 +11,9 @@ with a probe: an observer of that state, inserted at that response.
 from collections.abc import Iterable
 from typing import Final
 
-from gong.checker.budget import Meter
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability.search.lowering import (
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     OVERWRITE,
     Lowered,
@@ -22,8 +22,8 @@ from gong.checker.linearizability.search.lowering import (
     contradicted,
     run,
 )
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.wing_gong import SearchStopped, SearchStuck
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.wing_gong import SearchStopped, SearchStuck
 
 _PLAIN_WORK: Final = 100_000
 """The work of the search without lookahead, which finds everything at once if it finishes."""

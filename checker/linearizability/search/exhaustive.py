@@ -1,16 +1,11 @@
 """The exhaustive search of a whole object, as one of several searches that take turns."""
 
-from gong.checker.limits import current_meter
-from gong.checker.linearizability.search.culprit import find_culprit
-from gong.checker.linearizability.search.lowering import (
-    SLICE,
-    Lowered,
-    NativeRun,
-    NativeSearch,
-)
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.turns import Result, Slices
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
+from gong.checker.linearizability.search.lowering import SLICE, Lowered, NativeRun, NativeSearch
+lazy from gong.checker.limits import current_meter
+lazy from gong.checker.linearizability.search.culprit import find_culprit
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.turns import Result, Slices
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
 
 
 class ExhaustiveSearch:

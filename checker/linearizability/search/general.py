@@ -10,46 +10,46 @@ from typing import Final
 from msgspec import Struct
 
 from gong.checker.budget import Budget, Meter
-from gong.checker.explain.diagnosis.own_models import difference_among
-from gong.checker.explain.findings import NoLinearizationPoint
-from gong.checker.explain.hard_keys import Suspicion
-from gong.checker.explain.wording import explanation_of, name
-from gong.checker.limits import LimitReached, limited
 from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.search import NATIVE, REFERENCE
-from gong.checker.linearizability.search.causes import explain, explain_briefly, mention
-from gong.checker.linearizability.search.coupled_keys import check_by_keys
-from gong.checker.linearizability.search.culprit import find_culprit
-from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
-from gong.checker.linearizability.search.lowering import (
+from gong.checker.model import Model, as_written, defines
+from gong.history import Operation
+lazy from gong.checker.explain.diagnosis.own_models import difference_among
+lazy from gong.checker.explain.findings import NoLinearizationPoint
+lazy from gong.checker.explain.hard_keys import Suspicion
+lazy from gong.checker.explain.wording import explanation_of, name
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability.search import NATIVE, REFERENCE, guided
+lazy from gong.checker.linearizability.search.causes import explain, explain_briefly, mention
+lazy from gong.checker.linearizability.search.coupled_keys import check_by_keys
+lazy from gong.checker.linearizability.search.culprit import find_culprit
+lazy from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
+lazy from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeSearch,
     lower,
     native_search,
     run,
 )
-from gong.checker.linearizability.search.observed_writes import with_observed_writes
-from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
-from gong.checker.linearizability.search.turns import Entry, Result, take_turns
-from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
-from gong.checker.linearizability.search.unread_strings import (
+lazy from gong.checker.linearizability.search.observed_writes import with_observed_writes
+lazy from gong.checker.linearizability.search.prepare import Problem, prepare
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+lazy from gong.checker.linearizability.search.turns import Entry, Result, take_turns
+lazy from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
+lazy from gong.checker.linearizability.search.unread_strings import (
     merge_unread_strings,
     without_merged_state,
 )
-from gong.checker.linearizability.search.wing_gong import (
+lazy from gong.checker.linearizability.search.wing_gong import (
     SearchAccepted,
     SearchStopped,
     SearchStuck,
     search,
 )
-from gong.checker.model import Model, as_written, defines
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.classes.model import class_model
-from gong.checker.models.source.projection import Projection
-from gong.checker.support.native_part import no_native_engine
-from gong.checker.values import show
-from gong.history import Operation
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.models.source.projection import Projection
+lazy from gong.checker.support.native_part import no_native_engine
+lazy from gong.checker.values import show
 
 _AS_IT_IS_WORK: Final = 100_000
 """The work of searching with exact strings, which explains best, before merging unread ones."""
@@ -77,7 +77,7 @@ KeySearch = Callable[
 ]
 """`search_key`, or another function with its first four parameters."""
 
-Searcher = Callable[[NativeSearch | None, Problem, Meter, str], Result | SearchStopped]
+type Searcher = Callable[[NativeSearch | None, Problem, Meter, str], Result | SearchStopped]
 """Searches a prepared object, given the native search if it may be used, and the `engine` argument of `check`."""
 
 
@@ -242,8 +242,6 @@ def search_natively(
 
 def search_with_guide(exhaustive: ExhaustiveSearch) -> Result | SearchStopped:
     """Let the exhaustive search take turns with one that treats the object as additive."""
-    from gong.checker.linearizability.search import guided  # noqa: PLC0415 - slow to import
-
     additive = guided.AdditiveSearch(exhaustive.problem, exhaustive.lowered)
     try:
         return take_turns([Entry(exhaustive, is_complete=True), Entry(additive, 2)])

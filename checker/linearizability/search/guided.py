@@ -17,16 +17,16 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import Watch, spend, watched
-from gong.checker.linearizability.search.lowering import OBSERVER, SLICE, Lowered
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.model import State
-from gong.checker.support.native_part import native_part
-from gong.checker.support.records import field_names, fields_of
-from gong.checker.values import Token
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import Watch, spend, watched
+lazy from gong.checker.linearizability.search.lowering import OBSERVER, SLICE, Lowered
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.model import State
+lazy from gong.checker.support.native_part import native_part
+lazy from gong.checker.support.records import field_names, fields_of
+lazy from gong.checker.values import Token
 
 _MASK: Final = 2**64 - 1
 

@@ -12,16 +12,16 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct, structs
 
-from gong.checker.budget import Meter
-from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, Watch, current_meter, limited, spend, watched
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.reachability import Reachability, reachability_of
-from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
-from gong.checker.linearizability.search.wing_gong import SearchStopped
-from gong.checker.model import ANYWHERE
-from gong.checker.support.native_part import native_part, unexpected_status
 lazy from gong.checker._native import GeneralSearch
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import LimitReached, Watch, current_meter, limited, spend, watched
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.reachability import Reachability, reachability_of
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+lazy from gong.checker.linearizability.search.wing_gong import SearchStopped
+lazy from gong.checker.model import ANYWHERE
+lazy from gong.checker.support.native_part import native_part, unexpected_status
 
 OTHER: Final = 0
 OBSERVER: Final = 1

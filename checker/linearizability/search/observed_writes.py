@@ -9,11 +9,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.lowering import OBSERVER, lower
-from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.models.built_in import traits_of
-from gong.history import Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.lowering import OBSERVER, lower
+lazy from gong.checker.linearizability.search.prepare import Problem, prepare
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.history import Outcome
 
 _UNKNOWN_MIN: Final = 100
 """With fewer unknown outcomes, the search is quick anyway. The exact number has not been measured."""

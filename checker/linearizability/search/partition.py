@@ -8,9 +8,9 @@ operations with the same `key`, so the register model treats each key as a separ
 
 from collections.abc import Hashable, Iterable
 
-from gong.checker.limits import watched
-from gong.checker.model import Model
-from gong.history import Operation, Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation, Outcome
 
 
 def partition(operations: Iterable[Operation], model: Model) -> dict[Hashable, list[Operation]]:

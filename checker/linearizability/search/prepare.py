@@ -19,12 +19,12 @@ from operator import itemgetter
 
 from msgspec import Struct
 
-from gong.checker.errors import OperationError
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.table import TransitionTable
-from gong.checker.model import UNKNOWN, Action, Model
-from gong.checker.values import token
-from gong.history import Operation, Outcome, positions
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.table import TransitionTable
+lazy from gong.checker.model import UNKNOWN, Action, Model
+lazy from gong.checker.values import token
+lazy from gong.history import Operation, Outcome, positions
 
 
 class Problem(Struct, frozen=True):

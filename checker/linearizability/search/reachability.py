@@ -8,10 +8,10 @@ grows into. `gong.checker.linearizability.search.culprit` may still detect error
 
 from typing import Final
 
-from gong.checker.errors import ModelError, StepError
-from gong.checker.limits import check_time
-from gong.checker.linearizability.search.table import TransitionTable
-from gong.checker.model import ILLEGAL, Model, State, defines
+lazy from gong.checker.errors import ModelError, StepError
+lazy from gong.checker.limits import check_time
+lazy from gong.checker.linearizability.search.table import TransitionTable
+lazy from gong.checker.model import ILLEGAL, Model, State, defines
 
 _TRIALS_MAX: Final = 10_000
 """The limit on model calls for cross-checking, about 10 ms. The search makes far more."""

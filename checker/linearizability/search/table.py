@@ -9,9 +9,9 @@ import weakref
 from collections.abc import Hashable, Sized
 from typing import Final
 
-from gong.checker.errors import ModelError, StepError
-from gong.checker.limits import current_meter
-from gong.checker.model import ILLEGAL, Action, Model, Several, State
+lazy from gong.checker.errors import ModelError, StepError
+lazy from gong.checker.limits import current_meter
+lazy from gong.checker.model import ILLEGAL, Action, Model, Several, State
 
 IMPOSSIBLE: Final = -1
 """The successor for an action that is illegal in a state. Real state numbers are not negative."""

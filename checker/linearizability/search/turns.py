@@ -7,10 +7,10 @@ least *debt* goes next. Work adds to its debt, at a lower price while it makes p
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple, Protocol
 
-from gong.checker.limits import current_meter, spend
 from gong.checker.linearizability.key_engine import Refuted
 from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStuck
-from gong.checker.support.progress import note_reached
+lazy from gong.checker.limits import current_meter, spend
+lazy from gong.checker.support.progress import note_reached
 
 TURN: Final = 10_000
 """The work of one turn."""

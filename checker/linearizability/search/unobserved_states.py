@@ -21,16 +21,16 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.lowering import (
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     OBSERVER,
     OVERWRITE,
     Lowered,
     missed_by,
 )
-from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 
 _INITIAL: Final = 0
 

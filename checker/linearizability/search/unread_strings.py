@@ -20,15 +20,15 @@ from collections.abc import Iterable
 
 from msgspec import structs
 
-from gong.checker.linearizability.search.lowering import GROWTH, Lowered, lower
-from gong.checker.linearizability.search.prepare import Problem
 from gong.checker.linearizability.search.table import TransitionTable
-from gong.checker.linearizability.search.wing_gong import SearchStuck
-from gong.checker.model import UNKNOWN, Action, State
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.names import OVERWRITES
-from gong.checker.values import token
-from gong.history.operation import READS
+lazy from gong.checker.linearizability.search.lowering import GROWTH, Lowered, lower
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.wing_gong import SearchStuck
+lazy from gong.checker.model import UNKNOWN, Action, State
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.values import token
+lazy from gong.history.operation import READS
 
 
 class _Table(TransitionTable):

@@ -44,10 +44,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.budget import Meter
-from gong.checker.explain.hard_keys import Suspicion
-from gong.checker.limits import STEP_WORK, LimitReached, limited, spend
-from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.explain.hard_keys import Suspicion
+lazy from gong.checker.limits import STEP_WORK, LimitReached, limited, spend
+lazy from gong.checker.linearizability.search.prepare import Problem
 
 _POLL_EVERY: Final = 512
 """The number of moves between two checks of the budget: about 5 ms with many pending operations."""

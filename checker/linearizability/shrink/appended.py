@@ -22,12 +22,12 @@ L is a linearization of the larger history, as in `gong.checker.linearizability.
 from collections.abc import Collection, Hashable, Iterable
 from typing import Any
 
-from gong.checker.linearizability.shrink import knowledge
-from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
-from gong.checker.model import UNKNOWN, Action, State
-from gong.checker.values import token
-from gong.history import Operation
-from gong.history.operation import READS
+lazy from gong.checker.linearizability.shrink import knowledge
+lazy from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
+lazy from gong.checker.model import UNKNOWN, Action, State
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
+lazy from gong.history.operation import READS
 
 
 def settled(work: Work, facts: Facts, chosen: set[int]) -> tuple[set[int], State]:

@@ -23,13 +23,13 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, current_meter, limited, spend
-from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix
-from gong.checker.model import ILLEGAL, UNKNOWN, State
 from gong.checker.models.source.comparisons import Comparisons, FailedComparison
-from gong.checker.support.distance import Distance
-from gong.checker.values import scalars
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import LimitReached, current_meter, limited, spend
+lazy from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, State
+lazy from gong.checker.support.distance import Distance
+lazy from gong.checker.values import scalars
 
 WORK_MAX: Final = 100_000
 """The work for the whole search. A small contradiction usually takes about a tenth."""

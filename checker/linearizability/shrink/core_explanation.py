@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from gong.checker.explain.diagnosis import diagnose
-from gong.checker.explain.diagnosis.own_models import difference_among, difference_in_part
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.diagnosis import diagnose
+lazy from gong.checker.explain.diagnosis.own_models import difference_among, difference_in_part
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.findings import (
     LISTED_MAX,
     Counted,
     Element,
@@ -22,19 +22,19 @@ from gong.checker.explain.findings import (
     mention,
     mentions_in,
 )
-from gong.checker.explain.wording import explanation_of
-from gong.checker.limits import LimitReached
-from gong.checker.linearizability.shrink import knowledge
-from gong.checker.linearizability.shrink.counting import effect
-from gong.checker.linearizability.shrink.listed_steps import BEGINNINGS, Draft
-from gong.checker.linearizability.shrink.shrinker import Core
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.models.locality import Locality
-from gong.checker.support.shrink_steps import PartKind, Rule
-from gong.checker.values import scalars, token
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.limits import LimitReached
+lazy from gong.checker.linearizability.shrink import knowledge
+lazy from gong.checker.linearizability.shrink.counting import effect
+lazy from gong.checker.linearizability.shrink.listed_steps import BEGINNINGS, Draft
+lazy from gong.checker.linearizability.shrink.shrinker import Core
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.locality import Locality
+lazy from gong.checker.support.shrink_steps import PartKind, Rule
+lazy from gong.checker.values import scalars, token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 
 def explain_core(

@@ -29,13 +29,13 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Hashable
 from typing import Final
 
-from gong.checker.linearizability.shrink import knowledge
-from gong.checker.linearizability.shrink.work import CountState, Facts, Work, cut, is_optional
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.built_in import Record, has_record, traits_of
-from gong.checker.models.mutex import FREE
-from gong.checker.support.shrink_steps import Step
-from gong.history import Operation
+lazy from gong.checker.linearizability.shrink import knowledge
+lazy from gong.checker.linearizability.shrink.work import CountState, Facts, Work, cut, is_optional
+lazy from gong.checker.models.mutex import FREE
+lazy from gong.checker.support.shrink_steps import Step
+lazy from gong.history import Operation
 
 _UPS: Final = frozenset({"acquire", "add"})
 _DOWNS: Final = frozenset({"release", "remove"})

@@ -7,39 +7,39 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.budget import Budget, Meter, meter_since
-from gong.checker.errors import StepError, VariantError
-from gong.checker.input.interpretation import interpreted
-from gong.checker.input.scope import without_annotations
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.per_key.one_key import check_key
-from gong.checker.linearizability.shrink import contradiction, faulty_writes
-from gong.checker.linearizability.shrink.core_explanation import (
+lazy from gong.checker.budget import Budget, Meter, meter_since
+lazy from gong.checker.errors import StepError, VariantError
+lazy from gong.checker.input.interpretation import interpreted
+lazy from gong.checker.input.scope import without_annotations
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.per_key.one_key import check_key
+lazy from gong.checker.linearizability.shrink import contradiction, faulty_writes
+lazy from gong.checker.linearizability.shrink.core_explanation import (
     explain_core,
     with_faulty_writes,
 )
-from gong.checker.linearizability.shrink.deletions import apply
-from gong.checker.linearizability.shrink.explaining import current_explaining
-from gong.checker.linearizability.shrink.faulty_writes import find_faulty_writes
-from gong.checker.linearizability.shrink.listed_steps import (
+lazy from gong.checker.linearizability.shrink.deletions import apply
+lazy from gong.checker.linearizability.shrink.explaining import current_explaining
+lazy from gong.checker.linearizability.shrink.faulty_writes import find_faulty_writes
+lazy from gong.checker.linearizability.shrink.listed_steps import (
     BEGINNINGS,
     Draft,
     as_part,
     shows_core,
     with_contradiction,
 )
-from gong.checker.linearizability.shrink.shrinker import Core, shrink
-from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix, valid_prefix
-from gong.checker.linearizability.shrink.work import Facts, Work
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.classes.model import class_model
-from gong.checker.models.locality import has_source
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.verdict import Counterexample, NotLinearizable
-from gong.history import Operation, Outcome
-from gong.history.ranks import with_distinct_ranks
+lazy from gong.checker.linearizability.shrink.shrinker import Core, shrink
+lazy from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix, valid_prefix
+lazy from gong.checker.linearizability.shrink.work import Facts, Work
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.models.locality import has_source
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.verdict import Counterexample, NotLinearizable
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.ranks import with_distinct_ranks
 
 SHRINKING_WORK_MAX: Final = 10_000_000
 """The most work for shrinking, even if the budget allows more: a small core is only a convenience.

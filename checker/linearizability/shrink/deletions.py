@@ -65,13 +65,13 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Set as AbstractSet
 from typing import Final
 
-from gong.checker.linearizability.shrink import appended, counting, knowledge
-from gong.checker.linearizability.shrink.knowledge import Unsure
-from gong.checker.linearizability.shrink.work import CountState, Facts, Work, cut, is_optional
-from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
 from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.linearizability.shrink import appended, counting, knowledge
+lazy from gong.checker.linearizability.shrink.knowledge import Unsure
+lazy from gong.checker.linearizability.shrink.work import CountState, Facts, Work, cut, is_optional
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 
 def apply(step: Step, work: Work, facts: Facts) -> Work:

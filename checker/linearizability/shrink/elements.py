@@ -12,11 +12,11 @@ from collections.abc import Hashable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.values import Value, token, value_of
-from gong.checker.verdict import Counterexample
-from gong.history import Operation, Outcome
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.values import Value, token, value_of
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation, Outcome
 
 _ONE_BY_ONE_MAX = 8
 """Up to this many suspected elements are tried one at a time before they are tried together."""

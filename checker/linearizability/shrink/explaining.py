@@ -6,9 +6,9 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Final
 
-from gong.checker.budget import WORK_PER_S, Meter
-from gong.checker.explain.optional import optional
-from gong.checker.verdict import NotLinearizable
+lazy from gong.checker.budget import WORK_PER_S, Meter
+lazy from gong.checker.explain.optional import optional
+lazy from gong.checker.verdict import NotLinearizable
 
 _LEAST_WORK: Final = 3_000_000
 """With a built-in model, this takes about a second. It explains nearly every short history in full."""

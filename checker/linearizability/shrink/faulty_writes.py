@@ -15,22 +15,33 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from gong.checker.budget import Meter
-from gong.checker.errors import ModelError
-from gong.checker.explain.diagnosis.own_models import closest_difference
-from gong.checker.explain.findings import Fault, FaultyWrites, Mention, mention, unknown_updates
-from gong.checker.limits import LimitReached, limited
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.per_key.one_key import search_key
-from gong.checker.linearizability.search.lowering import NativeResult, lower, native_search, run
-from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix, until, without_result
-from gong.checker.model import ILLEGAL, Model, Restarted, State
-from gong.checker.models.source.comparisons import Comparisons, FailedComparison
-from gong.checker.support.distance import Distance
-from gong.checker.values import scalars
-from gong.history import Operation
-from gong.history.ranks import with_distinct_ranks
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.explain.diagnosis.own_models import closest_difference
+lazy from gong.checker.explain.findings import (
+    Fault,
+    FaultyWrites,
+    Mention,
+    mention,
+    unknown_updates,
+)
+lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.per_key.one_key import search_key
+lazy from gong.checker.linearizability.search.lowering import (
+    NativeResult,
+    lower,
+    native_search,
+    run,
+)
+lazy from gong.checker.linearizability.search.prepare import prepare
+lazy from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix, until, without_result
+lazy from gong.checker.model import ILLEGAL, Model, Restarted, State
+lazy from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+lazy from gong.checker.support.distance import Distance
+lazy from gong.checker.values import scalars
+lazy from gong.history import Operation
+lazy from gong.history.ranks import with_distinct_ranks
 
 WORK_MAX: Final = 6_000_000
 """The work for everything, including the valid order. Its search may take a third."""

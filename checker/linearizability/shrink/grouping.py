@@ -2,9 +2,9 @@
 
 from collections.abc import Hashable
 
-from gong.checker.linearizability.shrink import knowledge
-from gong.checker.linearizability.shrink.work import Facts, Work
-from gong.history import Operation
+lazy from gong.checker.linearizability.shrink import knowledge
+lazy from gong.checker.linearizability.shrink.work import Facts, Work
+lazy from gong.history import Operation
 
 
 def value_groups(work: Work, facts: Facts) -> list[list[int]]:

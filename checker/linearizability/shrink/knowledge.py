@@ -8,13 +8,13 @@ from collections import Counter
 from collections.abc import Hashable
 from typing import Final, NamedTuple
 
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Several, State
-from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import INSERTS, OVERWRITES, REMOVALS
-from gong.checker.models.traits import Traits
-from gong.checker.models.versioned_store import VersionedStore
-from gong.checker.values import token
-from gong.history.operation import READS
+lazy from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Several, State
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.traits import Traits
+lazy from gong.checker.models.versioned_store import VersionedStore
+lazy from gong.checker.values import token
+lazy from gong.history.operation import READS
 
 _BLIND: Final = OVERWRITES | {"delete"}
 _OF_SESSIONS: Final = frozenset({"acquire", "release"})

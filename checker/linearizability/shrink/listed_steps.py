@@ -6,8 +6,6 @@ from typing import Final, NamedTuple
 
 from msgspec import structs
 
-from gong.checker.explain.diagnosis.own_models import difference_among_steps
-from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.findings import (
     LISTED_MAX,
     WHOLE,
@@ -17,16 +15,18 @@ from gong.checker.explain.findings import (
     Scope,
     mention,
 )
-from gong.checker.explain.wording import explanation_of
-from gong.checker.explain.wording.phrases import sentences
-from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.linearizability.shrink.contradiction import Contradiction, find_contradiction
-from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix
-from gong.checker.model import Model
 from gong.checker.support.shrink_steps import Rule
-from gong.checker.values import Value
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.explain.diagnosis.own_models import difference_among_steps
+lazy from gong.checker.explain.explanation import Anomaly, Explanation
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.explain.wording.phrases import sentences
+lazy from gong.checker.explain.wording.timeline import Timeline
+lazy from gong.checker.linearizability.shrink.contradiction import Contradiction, find_contradiction
+lazy from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import Value
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 BEGINNINGS: Final = frozenset({Rule.AFTER, Rule.COUNTED})
 """The shrinking rules that replace the start of a history with the state after one operation."""

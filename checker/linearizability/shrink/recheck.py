@@ -7,19 +7,19 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.budget import Meter
-from gong.checker.explain.findings import Finding
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.per_key.one_key import search_key, try_engines
-from gong.checker.linearizability.search import REFERENCE, general
-from gong.checker.linearizability.shrink.counting import CountModel
-from gong.checker.linearizability.shrink.work import CountState, Facts, Work
-from gong.checker.model import Model, State
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.source.projection import Projection
-from gong.checker.models.starting import starting_in
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.explain.findings import Finding
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.per_key.one_key import search_key, try_engines
+lazy from gong.checker.linearizability.search import REFERENCE, general
+lazy from gong.checker.linearizability.shrink.counting import CountModel
+lazy from gong.checker.linearizability.shrink.work import CountState, Facts, Work
+lazy from gong.checker.model import Model, State
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.source.projection import Projection
+lazy from gong.checker.models.starting import starting_in
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 _REFERENCE_MAX: Final = 30
 """Up to this many operations go to the reference search, because setting up the native one is

@@ -20,25 +20,25 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from gong.checker.budget import Meter
-from gong.checker.errors import StepError
-from gong.checker.explain.findings import Finding
-from gong.checker.limits import LimitReached
-from gong.checker.linearizability.search import general
-from gong.checker.linearizability.shrink.counting import is_countable
-from gong.checker.linearizability.shrink.deletions import apply, is_unobserved, state_after
-from gong.checker.linearizability.shrink.elements import restrict, suspects
-from gong.checker.linearizability.shrink.grouping import value_groups
-from gong.checker.linearizability.shrink.knowledge import Unsure
-from gong.checker.linearizability.shrink.recheck import Violation, find_violation
-from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
-from gong.checker.model import ILLEGAL, Model
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.locality import has_source
-from gong.checker.models.source.projection import Projection, Traces
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import StepError
+lazy from gong.checker.explain.findings import Finding
+lazy from gong.checker.limits import LimitReached
+lazy from gong.checker.linearizability.search import general
+lazy from gong.checker.linearizability.shrink.counting import is_countable
+lazy from gong.checker.linearizability.shrink.deletions import apply, is_unobserved, state_after
+lazy from gong.checker.linearizability.shrink.elements import restrict, suspects
+lazy from gong.checker.linearizability.shrink.grouping import value_groups
+lazy from gong.checker.linearizability.shrink.knowledge import Unsure
+lazy from gong.checker.linearizability.shrink.recheck import Violation, find_violation
+lazy from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
+lazy from gong.checker.model import ILLEGAL, Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.locality import has_source
+lazy from gong.checker.models.source.projection import Projection, Traces
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 READABLE_MAX: Final = 9
 """A core of this size is easy to read. Larger cores are shrunk with additional rules."""

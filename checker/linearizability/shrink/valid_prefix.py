@@ -7,13 +7,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.budget import Meter
-from gong.checker.errors import ModelError
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.per_key.one_key import search_key
-from gong.checker.model import ILLEGAL, UNKNOWN, Model, State
-from gong.history import Operation, Outcome
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.per_key.one_key import search_key
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Model, State
+lazy from gong.history import Operation, Outcome
 
 _TRIES: Final = 3
 """The culprit of a search need not be the first, so this many ever earlier ones are tried."""

@@ -11,11 +11,11 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from gong.checker.linearizability.shrink import knowledge
-from gong.checker.model import Action, Model, State
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.locality import Key, Locality
-from gong.history import Operation, Outcome
+lazy from gong.checker.linearizability.shrink import knowledge
+lazy from gong.checker.model import Action, Model, State
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.locality import Key, Locality
+lazy from gong.history import Operation, Outcome
 
 
 class CountState(Struct, frozen=True):

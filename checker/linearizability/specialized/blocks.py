@@ -25,7 +25,7 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from gong.checker.limits import watched
+lazy from gong.checker.limits import watched
 
 
 class Block(Struct, gc=False):

@@ -3,12 +3,12 @@
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from gong.checker.explain.findings import Finding, Incompatible, InvalidPrefix, mention
-from gong.checker.limits import LimitReached
-from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.explain.findings import Finding, Incompatible, InvalidPrefix, mention
+lazy from gong.checker.limits import LimitReached
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 _NAMED_MAX: Final = 8
 """The maximum number of operations that the explanation lists."""

@@ -13,8 +13,8 @@ from collections import deque
 from collections.abc import Hashable, Iterator
 from typing import Final, Protocol, Self
 
-from gong.checker.limits import check_limits, watched
-from gong.history import Operation
+lazy from gong.checker.limits import check_limits, watched
+lazy from gong.history import Operation
 
 _TURNS_MIN: Final = 3_000
 """The number of backtracks allowed in addition to one per operation, 0.1 s or more.

@@ -6,13 +6,13 @@ from collections.abc import Iterable
 from itertools import count
 from typing import Final, NamedTuple, assert_never
 
-from gong.checker.limits import LimitReached, StoppedAt, Watch
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.contradiction import contradiction, first_stuck
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.model import Model
-from gong.checker.support.native_part import unexpected_status
-from gong.history import Operation
+lazy from gong.checker.limits import LimitReached, StoppedAt, Watch
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.contradiction import contradiction, first_stuck
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.model import Model
+lazy from gong.checker.support.native_part import unexpected_status
+lazy from gong.history import Operation
 
 Columns = tuple[list[int], list[int], list[int], list[int]]
 """Roles, items, calls and returns, as the native functions take them."""

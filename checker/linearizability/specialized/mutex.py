@@ -13,7 +13,7 @@ Without sessions, any process may release the lock, so it is simply free or held
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.findings import (
     AcquiredTwice,
     Lock,
     Mention,
@@ -23,19 +23,19 @@ from gong.checker.explain.findings import (
     mention,
     precedence,
 )
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
     refuted,
 )
-from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.linearizability.specialized.toggles import ToggleKind, ToggleUse, decide
-from gong.checker.model import Model
-from gong.checker.models.mutex import FREE, HELD
-from gong.history import Operation
+lazy from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.linearizability.specialized.toggles import ToggleKind, ToggleUse, decide
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.mutex import FREE, HELD
+lazy from gong.history import Operation
 
 
 class UnownedMutex:

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from gong.history import Operation
+lazy from gong.history import Operation
 
 FOREVER: Final = 1 << 62
 """The rank of a missing response, which is greater than every real rank."""

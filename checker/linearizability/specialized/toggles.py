@@ -22,7 +22,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.findings import (
     Finding,
     Mention,
     NoAlternation,
@@ -31,11 +31,11 @@ from gong.checker.explain.findings import (
     Thing,
     mention,
 )
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 _TRIED_MAX: Final = 100
 """A longer window is not minimized, because removing observers one by one takes quadratic time."""

@@ -4,8 +4,8 @@ Start with `checker`, the public interface. `pairing` matches responses with inv
 `one_object` queues the events of each object, and `frontier` is the search.
 """
 
-from gong.checker.linearizability.streaming.checker import (
+lazy from gong.checker.linearizability.streaming.checker import (
     StreamingChecker as StreamingChecker,
     StreamingVerdict as StreamingVerdict,
 )
-from gong.checker.linearizability.streaming.one_object import Alarm as Alarm
+lazy from gong.checker.linearizability.streaming.one_object import Alarm as Alarm

@@ -26,18 +26,22 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from gong.checker.errors import UndecidedError
-from gong.checker.input.arguments import validate_arguments
-from gong.checker.input.interpretation import Interpreter
-from gong.checker.input.scope import NO_ANSWER, NonClientProcesses
-from gong.checker.linearizability.streaming.one_object import Alarm, OneObject
-from gong.checker.linearizability.streaming.pairing import PendingCall, StreamingPairing, is_unknown
-from gong.checker.linearizability.streaming.suspect_answers import StreamValidator
-from gong.checker.linearizability.variants.silent_adds import left_open
-from gong.checker.model import Model
-from gong.checker.values import show
-from gong.checker.verdict import VerdictKind
-from gong.history import Event, Fail, HistoryError, Invocation, Ok, Outcome, Response
+lazy from gong.checker.errors import UndecidedError
+lazy from gong.checker.input.arguments import validate_arguments
+lazy from gong.checker.input.interpretation import Interpreter
+lazy from gong.checker.input.scope import NO_ANSWER, NonClientProcesses
+lazy from gong.checker.linearizability.streaming.one_object import Alarm, OneObject
+lazy from gong.checker.linearizability.streaming.pairing import (
+    PendingCall,
+    StreamingPairing,
+    is_unknown,
+)
+lazy from gong.checker.linearizability.streaming.suspect_answers import StreamValidator
+lazy from gong.checker.linearizability.variants.silent_adds import left_open
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import show
+lazy from gong.checker.verdict import VerdictKind
+lazy from gong.history import Event, Fail, HistoryError, Invocation, Ok, Outcome, Response
 
 _CONFIGURATIONS_MAX: Final = 20_000
 """The limit per object, about 10 MB. Public histories have at most a few hundred at a time."""

@@ -22,9 +22,9 @@ Three rules limit which crashed operations are tried:
 from collections.abc import Iterable
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
-from gong.checker.model import ANYWHERE, defines
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+lazy from gong.checker.model import ANYWHERE, defines
 
 FIELD_BITS: Final = 32
 """The width of one count in a packed vector. The highest bit stays free as a guard."""

@@ -27,11 +27,17 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.errors import OperationError
-from gong.checker.linearizability.search.table import TransitionTable
-from gong.checker.linearizability.streaming.crashed import DEPENDS, Crashed, Effect, Effects, packed
-from gong.checker.model import UNKNOWN, Action, Model, State
-from gong.checker.values import token
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.linearizability.search.table import TransitionTable
+lazy from gong.checker.linearizability.streaming.crashed import (
+    DEPENDS,
+    Crashed,
+    Effect,
+    Effects,
+    packed,
+)
+lazy from gong.checker.model import UNKNOWN, Action, Model, State
+lazy from gong.checker.values import token
 
 _COARSER: Final = 4
 """The factor by which `counts_max` is reduced after the first merge, when exactness is lost anyway.

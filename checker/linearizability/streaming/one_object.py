@@ -15,16 +15,16 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from gong.checker.errors import OperationError
-from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
-from gong.checker.explain.findings import Mention, NoLinearizationPoint
-from gong.checker.explain.wording import explanation_of, name
-from gong.checker.linearizability.streaming.frontier import Frontier, TooManyConfigurations
-from gong.checker.linearizability.streaming.pairing import PendingCall
-from gong.checker.linearizability.streaming.recent import RecentOperations, as_operation
-from gong.checker.model import Action, Model
-from gong.checker.values import show
-from gong.history import Outcome
+lazy from gong.checker.errors import OperationError
+lazy from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
+lazy from gong.checker.explain.findings import Mention, NoLinearizationPoint
+lazy from gong.checker.explain.wording import explanation_of, name
+lazy from gong.checker.linearizability.streaming.frontier import Frontier, TooManyConfigurations
+lazy from gong.checker.linearizability.streaming.pairing import PendingCall
+lazy from gong.checker.linearizability.streaming.recent import RecentOperations, as_operation
+lazy from gong.checker.model import Action, Model
+lazy from gong.checker.values import show
+lazy from gong.history import Outcome
 
 _SHOWN_MAX: Final = 8
 """The maximum number of queued events whose operations an alarm lists."""

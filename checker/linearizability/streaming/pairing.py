@@ -8,13 +8,13 @@ operation has ended.
 from msgspec import UNSET, Struct
 from msgspec.structs import replace
 
-from gong.checker.linearizability.variants.counter_sums import returns_sum
-from gong.checker.model import Action, Model
-from gong.history import MISMATCH, HistoryError, Operation, Outcome
-from gong.history.event import Event, Fail, Info, Invocation, Ok, Response
-from gong.history.operation import WITH_ARGUMENT
-from gong.history.pairing import NamedProcesses, describe_process, is_argument, output_of
-from gong.history.python_calls import joined
+lazy from gong.checker.linearizability.variants.counter_sums import returns_sum
+lazy from gong.checker.model import Action, Model
+lazy from gong.history import MISMATCH, HistoryError, Operation, Outcome
+lazy from gong.history.event import Event, Fail, Info, Invocation, Ok, Response
+lazy from gong.history.operation import WITH_ARGUMENT
+lazy from gong.history.pairing import NamedProcesses, describe_process, is_argument, output_of
+lazy from gong.history.python_calls import joined
 
 
 class PendingCall(Struct):

@@ -7,10 +7,11 @@ from typing import Final
 from msgspec import structs
 
 from gong.checker.explain import findings
-from gong.checker.explain.findings import Finding, Mention, mentions_in
-from gong.checker.linearizability.streaming.pairing import PendingCall
-from gong.checker.model import Model
-from gong.history import Operation, Outcome
+lazy from gong.checker.explain.diagnosis import diagnose
+lazy from gong.checker.explain.findings import Finding, Mention, mentions_in
+lazy from gong.checker.linearizability.streaming.pairing import PendingCall
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation, Outcome
 
 _KEPT_MAX: Final = 64
 """The number of completed operations that are kept, and the number of those with unknown outcome."""
@@ -51,8 +52,6 @@ class RecentOperations:
         self, model: Model, culprit: PendingCall, pending: Iterable[PendingCall]
     ) -> Finding | None:
         """Return the anomaly of `culprit` if the operations that were forgotten cannot affect it."""
-        from gong.checker.explain.diagnosis import diagnose  # noqa: PLC0415 - needed only for an alarm
-
         if not self._is_usable:
             return None
         calls = [

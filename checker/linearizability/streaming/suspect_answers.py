@@ -9,20 +9,20 @@ from collections import Counter
 from collections.abc import Hashable
 from typing import Final
 
-from gong.checker.input import suspect_answers as offline
-from gong.checker.input.batches import reject_batches_among
-from gong.checker.input.beginning import LOOKED_AT, InputRow, row_of
-from gong.checker.input.encoding_mismatch import EncodingMismatches
-from gong.checker.input.model_mistakes import reject_mistakes
-from gong.checker.input.transactions import reject_transaction
-from gong.checker.input.unclear_locks import LockUsage
-from gong.checker.input.unkeyed import ObjectNames
-from gong.checker.model import Model
-from gong.checker.models.built_in import is_built_in, traits_of
-from gong.checker.models.mutex import Mutex
-from gong.checker.models.names import GETS
-from gong.checker.values import token, value_of
-from gong.history import Operation, Outcome
+lazy from gong.checker.input import suspect_answers as offline
+lazy from gong.checker.input.batches import reject_batches_among
+lazy from gong.checker.input.beginning import LOOKED_AT, InputRow, row_of
+lazy from gong.checker.input.encoding_mismatch import EncodingMismatches
+lazy from gong.checker.input.model_mistakes import reject_mistakes
+lazy from gong.checker.input.transactions import reject_transaction
+lazy from gong.checker.input.unclear_locks import LockUsage
+lazy from gong.checker.input.unkeyed import ObjectNames
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in, traits_of
+lazy from gong.checker.models.mutex import Mutex
+lazy from gong.checker.models.names import GETS
+lazy from gong.checker.values import token, value_of
+lazy from gong.history import Operation, Outcome
 
 _REMEMBERED_MAX: Final = 10_000
 """The limit on stored values that look like "no value", and on stored writes that timed out."""

@@ -12,9 +12,10 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.lowering import (
+from gong.checker.linearizability.search.reachability import Reachability
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.lowering import (
     GROWTH,
     NO_STATE,
     NOT_ASKED,
@@ -25,12 +26,11 @@ from gong.checker.linearizability.search.lowering import (
     Lowered,
     Step,
 )
-from gong.checker.linearizability.search.reachability import Reachability
-from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
-from gong.checker.linearizability.user_models.pasted_declarations import Guess
-from gong.checker.model import ANYWHERE, UNKNOWN, Action, State, defines
-from gong.checker.models.classes.model import class_model
-from gong.history.operation import is_transaction
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+lazy from gong.checker.linearizability.user_models.pasted_declarations import Guess
+lazy from gong.checker.model import ANYWHERE, UNKNOWN, Action, State, defines
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.history.operation import is_transaction
 
 _SAMPLES: Final = 6
 """The number of states in which an action is tried, in addition to the initial one."""
@@ -38,7 +38,7 @@ _SAMPLES: Final = 6
 _TRIED: Final = 3
 """The number of actions that are tried on behalf of their family."""
 
-Relation = Callable[[State, State], bool]
+type Relation = Callable[[State, State], bool]
 """A candidate for `Model.may_become`."""
 
 

@@ -13,35 +13,32 @@ guesses `Text`, collections `Undo`, fixed amounts `Account`, the greedy search `
 single attribute the classes `Text` and `Bank`. `few_states` refutes a wrong read of a register that is a class.
 """
 
-# ruff: noqa: PLC0415 - most checks end before they need `searches`, whose import takes longer than they do
-
 from collections.abc import Callable, Sequence
 from enum import Flag, auto
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from gong.checker.budget import Meter
-from gong.checker.limits import LimitReached
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.search import general
-from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
-from gong.checker.linearizability.search.general import OutOfBudget
-from gong.checker.linearizability.search.lowering import NativeSearch, lower
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.turns import TURN, Entry, Result, Search, take_turns
-from gong.checker.linearizability.search.wing_gong import SearchStopped, search
-from gong.checker.linearizability.user_models.finders.live.search import LiveSearch, suits
-from gong.checker.linearizability.user_models.provers.nearby import Nearby
-from gong.checker.linearizability.user_models.split import Split, independent_keys
-from gong.checker.model import Model, as_written
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.classes.model import ClassModel
-from gong.checker.models.locality import has_source
-from gong.checker.models.source.projection import Projection
-from gong.history import Operation
-
-if TYPE_CHECKING:
-    from gong.checker.linearizability.user_models.searches import Searches, Solo
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.limits import LimitReached
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.search import general
+lazy from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
+lazy from gong.checker.linearizability.search.general import OutOfBudget
+lazy from gong.checker.linearizability.search.lowering import NativeSearch, lower
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.turns import TURN, Entry, Result, Search, take_turns
+lazy from gong.checker.linearizability.search.wing_gong import SearchStopped, search
+lazy from gong.checker.linearizability.user_models.finders.live.search import LiveSearch, suits
+lazy from gong.checker.linearizability.user_models.provers.nearby import Nearby
+lazy from gong.checker.linearizability.user_models.provers.parts import with_proven_part
+lazy from gong.checker.linearizability.user_models.searches import Searches, Solo
+lazy from gong.checker.linearizability.user_models.split import Split, independent_keys
+lazy from gong.checker.model import Model, as_written
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.locality import has_source
+lazy from gong.checker.models.source.projection import Projection
+lazy from gong.history import Operation
 
 _NEARBY_WORK: Final = 2_000
 _NEARBY_WORK_MAX: Final = 5_000_000
@@ -166,8 +163,6 @@ def _natively(
 ) -> Result | SearchStopped:
     lowered, model = lower(problem), as_written(problem.table.model)
     if isinstance(model, Projection):
-        from gong.checker.linearizability.user_models.provers.parts import with_proven_part
-
         lowered = with_proven_part(problem, lowered)
     if is_built_in(model) or isinstance(model, Projection):  # these leave nothing to guess
         in_turns = general.search_with_guide
@@ -181,8 +176,6 @@ def _with_others(
 
     `ordered` is the response at which the live search has given up, and `nearby` searches around it.
     """
-    from gong.checker.linearizability.user_models.searches import Searches, Solo
-
     form, searches = _form_of(exhaustive.problem.table.model), None
     solo = Solo(exhaustive, ordered)
     try:

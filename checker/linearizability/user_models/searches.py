@@ -5,29 +5,29 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Final
 
-from gong.checker.explain.hard_keys import Suspicion
-from gong.checker.limits import current_meter
-from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
-from gong.checker.linearizability.search.guided import AdditiveSearch
-from gong.checker.linearizability.search.turns import (
+lazy from gong.checker.explain.hard_keys import Suspicion
+lazy from gong.checker.limits import current_meter
+lazy from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
+lazy from gong.checker.linearizability.search.guided import AdditiveSearch
+lazy from gong.checker.linearizability.search.turns import (
     Result,
     Search,
     Slices,
 )
-from gong.checker.linearizability.search.wing_gong import SearchStopped
-from gong.checker.linearizability.user_models.finders.as_collection import AsCollection
-from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
-from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
-from gong.checker.linearizability.user_models.finders.unwrapped import unwrapped_searches
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
-from gong.checker.linearizability.user_models.provers.by_entries import ByEntries
-from gong.checker.linearizability.user_models.provers.few_states import proving_effects
-from gong.checker.linearizability.user_models.provers.parts import InParts
-from gong.checker.linearizability.user_models.suspicions import suspicion_of
-from gong.checker.models.classes.model import class_model
-from gong.checker.models.watching.locality import flat_attributes
-from gong.checker.support.progress import suspect
-from gong.checker.support.rewriting import is_users
+lazy from gong.checker.linearizability.search.wing_gong import SearchStopped
+lazy from gong.checker.linearizability.user_models.finders.as_collection import AsCollection
+lazy from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
+lazy from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
+lazy from gong.checker.linearizability.user_models.finders.unwrapped import unwrapped_searches
+lazy from gong.checker.linearizability.user_models.guessed_declarations import Guesser
+lazy from gong.checker.linearizability.user_models.provers.by_entries import ByEntries
+lazy from gong.checker.linearizability.user_models.provers.few_states import proving_effects
+lazy from gong.checker.linearizability.user_models.provers.parts import InParts
+lazy from gong.checker.linearizability.user_models.suspicions import suspicion_of
+lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.models.watching.locality import flat_attributes
+lazy from gong.checker.support.progress import suspect
+lazy from gong.checker.support.rewriting import is_users
 
 _FIRST_WORK: Final = 2_000
 """The work before any guess is made. It decides a short key, and shows some real states."""

@@ -15,20 +15,24 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.budget import Meter
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.search.causes import explain_briefly
-from gong.checker.linearizability.search.lowering import NativeSearch
-from gong.checker.linearizability.search.prepare import Problem, restricted
-from gong.checker.linearizability.search.turns import Result
-from gong.checker.linearizability.search.wing_gong import SearchAccepted, SearchStopped, SearchStuck
-from gong.checker.linearizability.user_models.finders.live.search import LiveSearch
-from gong.checker.linearizability.user_models.provers.nearby import Nearby
-from gong.checker.linearizability.witness import interleave
-from gong.checker.models.locality import Key, Locality
-from gong.checker.support.progress import note_reached
-from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.search.causes import explain_briefly
+lazy from gong.checker.linearizability.search.lowering import NativeSearch
+lazy from gong.checker.linearizability.search.prepare import Problem, restricted
+lazy from gong.checker.linearizability.search.turns import Result
+lazy from gong.checker.linearizability.search.wing_gong import (
+    SearchAccepted,
+    SearchStopped,
+    SearchStuck,
+)
+lazy from gong.checker.linearizability.user_models.finders.live.search import LiveSearch
+lazy from gong.checker.linearizability.user_models.provers.nearby import Nearby
+lazy from gong.checker.linearizability.witness import interleave
+lazy from gong.checker.models.locality import Key, Locality
+lazy from gong.checker.support.progress import note_reached
+lazy from gong.checker.support.shrink_steps import Rule, Step
 
 _OPERATIONS_MIN: Final = 100
 """A search of a shorter history is quick anyway, and explains more."""

@@ -2,16 +2,19 @@
 
 from itertools import pairwise
 
-from gong.checker.explain.diagnosis.own_models import suspected_difference
-from gong.checker.explain.findings import mentions_in
-from gong.checker.explain.hard_keys import Suspicion
-from gong.checker.explain.wording import explanation_of
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.causes import mention
-from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
-from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
-from gong.checker.linearizability.user_models.pasted_declarations import assumption_of, source_of
+lazy from gong.checker.explain.diagnosis.own_models import suspected_difference
+lazy from gong.checker.explain.findings import mentions_in
+lazy from gong.checker.explain.hard_keys import Suspicion
+lazy from gong.checker.explain.wording import explanation_of
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.causes import mention
+lazy from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
+lazy from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch
+lazy from gong.checker.linearizability.user_models.guessed_declarations import Guesser
+lazy from gong.checker.linearizability.user_models.pasted_declarations import (
+    assumption_of,
+    source_of,
+)
 
 
 def suspicion_of(

@@ -9,19 +9,19 @@ violation.
 from collections.abc import Callable
 from dataclasses import replace
 
-from gong.checker.answers import is_number
-from gong.checker.budget import Meter
-from gong.checker.explain.wording.timeline import THEN
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.partition import partition
-from gong.checker.linearizability.witness import merge
-from gong.checker.model import Model
-from gong.checker.models.counter import Counter, SilentCounter, SumAfter, SumBefore
-from gong.checker.values import token
-from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
-from gong.findings import Kind
-from gong.history import History, Operation, Outcome
-from gong.history.columns import NUMBER, Columns
+lazy from gong.checker.answers import is_number
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.explain.wording.timeline import THEN
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.partition import partition
+lazy from gong.checker.linearizability.witness import merge
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.counter import Counter, SilentCounter, SumAfter, SumBefore
+lazy from gong.checker.values import token
+lazy from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+lazy from gong.findings import Kind
+lazy from gong.history import History, Operation, Outcome
+lazy from gong.history.columns import NUMBER, Columns
 
 
 def choose(

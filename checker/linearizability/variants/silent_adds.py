@@ -8,13 +8,13 @@ none, the history is checked again with these results left open.
 
 from collections.abc import Callable
 
-from gong.checker.budget import Meter
-from gong.checker.model import Model
-from gong.checker.models.counter import Counter
-from gong.checker.models.set import AlwaysChangingSet, Set, SilentSet
-from gong.checker.verdict import NotLinearizable, Verdict
-from gong.history import History, Operation
-from gong.history.columns import FALSE, NUMBER, TEXT, TRUE, Columns
+lazy from gong.checker.budget import Meter
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.counter import Counter
+lazy from gong.checker.models.set import AlwaysChangingSet, Set, SilentSet
+lazy from gong.checker.verdict import NotLinearizable, Verdict
+lazy from gong.history import History, Operation
+lazy from gong.history.columns import FALSE, NUMBER, TEXT, TRUE, Columns
 
 
 def choose(

@@ -14,15 +14,15 @@ from heapq import heappop, heappush
 from itertools import pairwise
 from typing import Final
 
-from gong.checker.limits import StoppedAt, current_meter, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.search import general
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.linearizability.specialized.set.evidence import elements_of, of_repetition
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.built_in import Record, has_record
-from gong.checker.values import show, token, value_of
-from gong.history import Operation
+lazy from gong.checker.limits import StoppedAt, current_meter, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.search import general
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.linearizability.specialized.set.evidence import elements_of, of_repetition
+lazy from gong.checker.values import show, token, value_of
+lazy from gong.history import Operation
 
 _PRESENT: Final = "present"
 _ABSENT: Final = "absent"

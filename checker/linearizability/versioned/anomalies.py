@@ -10,17 +10,17 @@ from dataclasses import replace
 from itertools import accumulate
 from typing import Final
 
-from gong.checker.counterexamples import counterexample_of
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import is_over
-from gong.checker.limits import watched
-from gong.checker.linearizability.versioned.versions import ANY, Versions, written_by
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.values import show, token
-from gong.checker.verdict import Counterexample
-from gong.history import Operation, Outcome
-from gong.history.operation import READS
-from gong.plurals import count_of
+lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.wording.phrases import is_over
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.versioned.versions import ANY, Versions, written_by
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.values import show, token
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.operation import READS
+lazy from gong.plurals import count_of
 
 SKIPPED_OFFSET: Final = "skipped offset"
 FALSE_MISMATCH: Final = "false mismatch"

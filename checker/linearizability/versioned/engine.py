@@ -5,19 +5,19 @@ from functools import cache
 from itertools import repeat
 from typing import Final
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.columnar.operations import NativeOrder, operations_at
-from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
-from gong.checker.linearizability.search.partition import partition
-from gong.checker.linearizability.search.prepare import validate_against_model
-from gong.checker.linearizability.versioned.anomalies import find_anomaly
-from gong.checker.linearizability.versioned.native import order_natively
-from gong.checker.linearizability.versioned.order import find_order
-from gong.checker.linearizability.versioned.versions import VersionedModel, Versions
-from gong.checker.linearizability.witness import interleave, merge, validate_order
-from gong.checker.verdict import Statistics
-from gong.history import Operation
-from gong.history.columns import NOWHERE, OUTCOMES, OperationsView
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.columnar.operations import NativeOrder, operations_at
+lazy from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
+lazy from gong.checker.linearizability.search.partition import partition
+lazy from gong.checker.linearizability.search.prepare import validate_against_model
+lazy from gong.checker.linearizability.versioned.anomalies import find_anomaly
+lazy from gong.checker.linearizability.versioned.native import order_natively
+lazy from gong.checker.linearizability.versioned.order import find_order
+lazy from gong.checker.linearizability.versioned.versions import VersionedModel, Versions
+lazy from gong.checker.linearizability.witness import interleave, merge, validate_order
+lazy from gong.checker.verdict import Statistics
+lazy from gong.history import Operation
+lazy from gong.history.columns import NOWHERE, OUTCOMES, OperationsView
 
 LABEL: Final = "versions"
 

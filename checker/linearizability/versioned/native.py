@@ -2,14 +2,14 @@
 
 from typing import TYPE_CHECKING
 
-from gong.checker.limits import Watch
 from gong.checker.linearizability.columnar.operations import IS_NATIVE, NativeHistory, initial_word
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.versioned_store import VersionedStore
-from gong.checker.values import value_of
-from gong.history import History
-from gong.history.columns import OperationsView
+lazy from gong.checker.limits import Watch
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.versioned_store import VersionedStore
+lazy from gong.checker.values import value_of
+lazy from gong.history import History
+lazy from gong.history.columns import OperationsView
 
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import OrderedByVersions, order_by_versions

@@ -14,11 +14,11 @@ from itertools import accumulate, chain
 from math import inf
 from operator import attrgetter, itemgetter
 
-from gong.checker.limits import check_limits, watched
-from gong.checker.linearizability.versioned.versions import ANY, Versions, written_by
-from gong.checker.values import token
-from gong.history import Operation, Outcome
-from gong.history.operation import READS
+lazy from gong.checker.limits import check_limits, watched
+lazy from gong.checker.linearizability.versioned.versions import ANY, Versions, written_by
+lazy from gong.checker.values import token
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.operation import READS
 
 
 class _NoOrder(Exception):

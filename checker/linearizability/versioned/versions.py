@@ -14,12 +14,12 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import watched
 from gong.checker.models.offset_log import OffsetLog
 from gong.checker.models.versioned_store import VersionedStore
-from gong.checker.values import token
-from gong.history import Operation, Outcome
-from gong.history.operation import READS
+lazy from gong.checker.limits import watched
+lazy from gong.checker.values import token
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.operation import READS
 
 VersionedModel = VersionedStore | OffsetLog
 

@@ -8,10 +8,10 @@ from collections.abc import Iterator, Sequence
 from inspect import BoundArguments, Parameter, Signature
 from typing import Final
 
-from gong.checker.models.classes.calls import Arguments, Bound, Parameters
-from gong.checker.values import Value
-from gong.history.python_calls import WAIT_PARAMETERS, Argument
-from gong.history.typed_values import Decoder, encoded, opaque_parts
+lazy from gong.checker.models.classes.calls import Arguments, Bound, Parameters
+lazy from gong.checker.values import Value
+lazy from gong.history.python_calls import WAIT_PARAMETERS, Argument
+lazy from gong.history.typed_values import Decoder, encoded, opaque_parts
 
 _EXACT: Final = frozenset({type(None), bool, int, str})
 """Equal tokens of these types mean equal arguments. That is not so for 1 and 1.0, or for dictionaries."""

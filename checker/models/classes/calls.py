@@ -10,12 +10,12 @@ from itertools import pairwise
 from types import CodeType, FunctionType
 from typing import Any, Final
 
-from gong.checker.models.classes.results import readable
 from gong.checker.values import Value, Wrapped, show, token
-from gong.history.formats.structs import UNNAMED, is_zero, name_field, named, snake_case
-from gong.history.schema.fields import plain
-from gong.history.typed_values import Decoder
-from gong.methods import signature_of
+lazy from gong.checker.models.classes.results import readable
+lazy from gong.history.formats.structs import UNNAMED, is_zero, name_field, named, snake_case
+lazy from gong.history.schema.fields import plain
+lazy from gong.history.typed_values import Decoder
+lazy from gong.methods import signature_of
 
 _IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
@@ -24,7 +24,7 @@ _LOADS_OF_CONSTANT: Final = ("LOAD_CONST", "LOAD_COMMON_CONSTANT")
 
 _ANY_ARGUMENTS: Final = inspect.Signature([Parameter("arguments", Parameter.VAR_POSITIONAL)])
 
-Arguments = tuple[list[Value], dict[str, Value]]
+type Arguments = tuple[list[Value], dict[str, Value]]
 
 
 class Named(dict[str, Value]):

@@ -17,7 +17,7 @@ from functools import lru_cache
 from types import FunctionType
 from typing import Final
 
-from gong.checker.support.rewriting import syntax_of
+lazy from gong.checker.support.rewriting import syntax_of
 
 _BUILT_IN: Final = frozenset({"sorted", "dict", "sum"})
 

@@ -8,8 +8,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
-from gong.checker.errors import CheckerError, ModelError, StepError, VariantError
-from gong.checker.limits import LimitReached, check_time, spend, watched
 from gong.checker.model import (
     ILLEGAL,
     UNKNOWN,
@@ -20,18 +18,20 @@ from gong.checker.model import (
     as_written,
     copy_with,
 )
-from gong.checker.models.classes.binding import Binder
-from gong.checker.models.classes.calls import (
+lazy from gong.checker.errors import CheckerError, ModelError, StepError, VariantError
+lazy from gong.checker.limits import LimitReached, check_time, spend, watched
+lazy from gong.checker.models.classes.binding import Binder
+lazy from gong.checker.models.classes.calls import (
     Arguments,
     Bound,
     ExitParameters,
     Parameters,
     returns_nothing,
 )
-from gong.checker.models.classes.iterations import hides_order
-from gong.checker.models.classes.locks import LOCKS, WouldWait
-from gong.checker.models.classes.orders import observed, without_order
-from gong.checker.models.classes.results import (
+lazy from gong.checker.models.classes.iterations import hides_order
+lazy from gong.checker.models.classes.locks import LOCKS, WouldWait
+lazy from gong.checker.models.classes.orders import observed, without_order
+lazy from gong.checker.models.classes.results import (
     Acknowledgement,
     Elements,
     Raised,
@@ -42,16 +42,16 @@ from gong.checker.models.classes.results import (
     plain_match,
     readable,
 )
-from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
-from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
-from gong.checker.values import Value, show, token
-from gong.history import Operation, Outcome
-from gong.history.formats.structs import is_zero
-from gong.history.python_calls import PythonCall
-from gong.history.recording.identities import constants_of
-from gong.history.rich_values import Instance, fields_in
-from gong.introspection.lazy_imports import loaded
-from gong.methods import is_read_only, operations_of
+lazy from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
+lazy from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import Operation, Outcome
+lazy from gong.history.formats.structs import is_zero
+lazy from gong.history.python_calls import PythonCall
+lazy from gong.history.recording.identities import constants_of
+lazy from gong.history.rich_values import Instance, fields_in
+lazy from gong.introspection.lazy_imports import loaded
+lazy from gong.methods import is_read_only, operations_of
 
 _BUGS: Final = (
     AttributeError, ImportError, MemoryError, NameError, NotImplementedError, RecursionError,

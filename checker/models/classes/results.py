@@ -20,17 +20,17 @@ from uuid import UUID
 
 from msgspec import Struct
 
-from gong.checker.models.classes.locks import LOCKS
 from gong.checker.values import Value, Wrapped, show, token
-from gong.history.formats.structs import is_zero
-from gong.history.recording.identities import has_identity, is_handle
-from gong.history.rich_values import (
+from gong.history.schema.fields import plain
+lazy from gong.checker.models.classes.locks import LOCKS
+lazy from gong.history.formats.structs import is_zero
+lazy from gong.history.recording.identities import has_identity, is_handle
+lazy from gong.history.rich_values import (
     Instance,
     canonical_text,
     fields_in,
     is_value_object,
 )
-from gong.history.schema.fields import plain
 
 _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes})
 

@@ -26,9 +26,9 @@ from uuid import UUID
 
 from msgspec import Struct
 
-from gong.checker.models.classes.locks import LOCKS, parts_of_lock
 from gong.checker.models.classes.orders import UNORDERED_TYPES, parts_of_unordered
-from gong.introspection.parts import captured_by
+lazy from gong.checker.models.classes.locks import LOCKS, parts_of_lock
+lazy from gong.introspection.parts import captured_by
 
 Node = Any
 """An atom, or a tuple that begins with one of the tags below."""

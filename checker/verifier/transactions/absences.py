@@ -10,12 +10,12 @@ from copy import copy
 from functools import cache
 from typing import Final
 
-from gong.checker.limits import watched
-from gong.checker.models.isolation import BaseLevel, Level
 from gong.checker.models.predicates import Deleted, Predicate, RowTable
-from gong.checker.values import show, token
-from gong.checker.verifier.transactions.evidence import BadReads, Dependency, MissingRow
-from gong.checker.verifier.transactions.recorded import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.isolation import BaseLevel, Level
+lazy from gong.checker.values import show, token
+lazy from gong.checker.verifier.transactions.evidence import BadReads, Dependency, MissingRow
+lazy from gong.checker.verifier.transactions.recorded import (
     UNSURE,
     Access,
     PredicateRead,
@@ -23,7 +23,7 @@ from gong.checker.verifier.transactions.recorded import (
     Unsound,
     require,
 )
-from gong.history import Outcome
+lazy from gong.history import Outcome
 
 _EVERYTHING: Final = Predicate(())
 

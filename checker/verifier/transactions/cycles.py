@@ -6,7 +6,7 @@ for a path that continues with `ww` edges, which can only make the true cycle a 
 
 from collections.abc import Hashable, Iterable, Sequence
 
-from gong.checker.models.isolation import (
+lazy from gong.checker.models.isolation import (
     CYCLES,
     MISSED_WRITES,
     PHANTOMS,
@@ -16,11 +16,11 @@ from gong.checker.models.isolation import (
     Level,
     Ordering,
 )
-from gong.checker.values import token
-from gong.checker.verifier.transactions.absences import is_shown_by_scan, ruled_out_by
-from gong.checker.verifier.transactions.evidence import Cycles, Dependency
-from gong.checker.verifier.transactions.key_rules import verify_premise
-from gong.checker.verifier.transactions.recorded import RecordedTransactions, require
+lazy from gong.checker.values import token
+lazy from gong.checker.verifier.transactions.absences import is_shown_by_scan, ruled_out_by
+lazy from gong.checker.verifier.transactions.evidence import Cycles, Dependency
+lazy from gong.checker.verifier.transactions.key_rules import verify_premise
+lazy from gong.checker.verifier.transactions.recorded import RecordedTransactions, require
 
 _Assumption = tuple[Hashable, int, int]
 """A key, and two transactions in the order in which they wrote it."""

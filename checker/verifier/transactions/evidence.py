@@ -4,7 +4,7 @@ from typing import Any, Literal, Protocol, runtime_checkable
 
 from msgspec import UNSET, Struct, UnsetType
 
-from gong.checker.models.isolation import KeyRule
+lazy from gong.checker.models.isolation import KeyRule
 
 EdgeKind = Literal["ww", "wr", "rw", "process", "realtime"]
 

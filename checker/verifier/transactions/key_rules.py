@@ -3,11 +3,11 @@
 from collections.abc import Hashable, Sequence
 from itertools import product
 
-from gong.checker.limits import watched
-from gong.checker.models.isolation import KeyRule, Level
-from gong.checker.values import token
-from gong.checker.verifier.transactions.evidence import BadReads, Premise
-from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.isolation import KeyRule, Level
+lazy from gong.checker.values import token
+lazy from gong.checker.verifier.transactions.evidence import BadReads, Premise
+lazy from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
 
 
 def _versions(history: RecordedTransactions, index: int) -> dict[int, tuple[Hashable, int | None]]:

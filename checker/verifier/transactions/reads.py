@@ -3,9 +3,9 @@
 from collections.abc import Callable, Hashable
 from typing import Final
 
-from gong.checker.verifier.transactions.evidence import BadReads
-from gong.checker.verifier.transactions.recorded import UNSURE, RecordedTransactions, require
-from gong.history import Outcome
+lazy from gong.checker.verifier.transactions.evidence import BadReads
+lazy from gong.checker.verifier.transactions.recorded import UNSURE, RecordedTransactions, require
+lazy from gong.history import Outcome
 
 
 def verify_reads(history: RecordedTransactions, evidence: BadReads) -> None:

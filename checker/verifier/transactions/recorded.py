@@ -5,8 +5,6 @@ from functools import cached_property
 from itertools import starmap
 from typing import Any, Final, NamedTuple
 
-from gong.checker.limits import watched
-from gong.checker.models.isolation import BaseLevel, Level
 from gong.checker.models.predicates import (
     Deleted,
     Predicate,
@@ -16,8 +14,10 @@ from gong.checker.models.predicates import (
     predicate_of,
     shared,
 )
-from gong.checker.values import show, token
-from gong.history import Operation, Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.isolation import BaseLevel, Level
+lazy from gong.checker.values import show, token
+lazy from gong.history import Operation, Outcome
 
 UNSURE: Final = Deleted(-1, -1)
 """What a read of nil returned, if more than one version explains it."""

@@ -4,12 +4,12 @@ from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 
-from gong.checker.limits import watched
-from gong.checker.models.isolation import VISIBILITY_LEVELS, BaseLevel, Level, Ordering
-from gong.checker.verifier.transactions.absences import verify_scans, with_versions_of_nil
-from gong.checker.verifier.transactions.reads import RecordedRead
-from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
-from gong.history import Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.models.isolation import VISIBILITY_LEVELS, BaseLevel, Level, Ordering
+lazy from gong.checker.verifier.transactions.absences import verify_scans, with_versions_of_nil
+lazy from gong.checker.verifier.transactions.reads import RecordedRead
+lazy from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
+lazy from gong.history import Outcome
 
 _Event = tuple[int, bool]
 """A transaction, and whether it commits here. Otherwise it begins."""

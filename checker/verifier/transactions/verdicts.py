@@ -5,8 +5,8 @@ from typing import Final
 
 from msgspec import UNSET
 
-from gong.checker.errors import UnsupportedError
-from gong.checker.models.isolation import (
+lazy from gong.checker.errors import UnsupportedError
+lazy from gong.checker.models.isolation import (
     ANOMALIES,
     IsolationClaim,
     KeyRule,
@@ -14,14 +14,14 @@ from gong.checker.models.isolation import (
     claim_named,
     level_named,
 )
-from gong.checker.verifier.transactions.absences import verify_bad_row
-from gong.checker.verifier.transactions.cycles import verify_cycles
-from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Evidence, Schedule
-from gong.checker.verifier.transactions.key_rules import verify_reverted, verify_rules
-from gong.checker.verifier.transactions.reads import verify_reads
-from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
-from gong.checker.verifier.transactions.schedules import verify_schedule
-from gong.history import Operation
+lazy from gong.checker.verifier.transactions.absences import verify_bad_row
+lazy from gong.checker.verifier.transactions.cycles import verify_cycles
+lazy from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Evidence, Schedule
+lazy from gong.checker.verifier.transactions.key_rules import verify_reverted, verify_rules
+lazy from gong.checker.verifier.transactions.reads import verify_reads
+lazy from gong.checker.verifier.transactions.recorded import RecordedTransactions, Unsound, require
+lazy from gong.checker.verifier.transactions.schedules import verify_schedule
+lazy from gong.history import Operation
 
 _HAS_LISTS: Final = {"txn-list-append": True, "txn-rw-register": False}
 

@@ -6,7 +6,7 @@ Read `stack` first. `gong.harness.faults.aimed` aims faults at roles and links, 
 
 from typing import TYPE_CHECKING
 
-from gong.on_demand import submodules_of
+from gong.packages import submodules_of
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

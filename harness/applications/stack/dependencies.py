@@ -196,7 +196,7 @@ class _MariaDBHandle(_DatabaseHandle):
     def query(self, statement: str, *parameters: object, database: str = "") -> list[list[Any]]:
         """Run one SQL statement, whose parameters are `%s`, and return its rows."""
         try:
-            import pymysql  # noqa: PLC0415 - an optional dependency
+            import pymysql  # noqa: PLC0415 - this asks whether it is installed
         except ImportError as error:
             raise ImportError(missing_driver("pymysql", "mariadb") or str(error)) from error
 

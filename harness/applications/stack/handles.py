@@ -21,6 +21,8 @@ from typing import Any, Final
 from urllib.parse import quote, urlencode
 from urllib.request import Request
 
+lazy from urllib3 import encode_multipart_formdata
+
 from gong.harness.adapters import Node, NotExecuted
 from gong.harness.applications.stack.overdue import OverdueRequests
 from gong.harness.cluster.http_responses import HttpError, HttpResponse
@@ -283,8 +285,6 @@ def _multipart(
     data: object, files: Mapping[str, tuple[str, bytes]]
 ) -> tuple[bytes, dict[str, str]]:
     """Return a form with files, and the header that describes it."""
-    from urllib3 import encode_multipart_formdata  # noqa: PLC0415 - few tests upload a file
-
     if not isinstance(data, Mapping):
         raise TypeError("with files=, data= must be a dictionary")
     fields = [(name, _as_bytes(value)) for name, value in _pairs(data)]

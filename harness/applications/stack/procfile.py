@@ -7,6 +7,8 @@ from io import StringIO
 from pathlib import Path
 from typing import Final
 
+lazy from dotenv import parser, variables
+
 from gong.harness.applications.stack.references import FromFile, referenced
 from gong.harness.errors import InputError
 
@@ -32,8 +34,6 @@ def read_procfile(path: Path) -> dict[str, str]:
 
 def read_env_file(path: Path) -> dict[str, str]:
     """Return the variables that the file sets, which may refer to gong's own. Raises InputError."""
-    from dotenv import parser, variables  # noqa: PLC0415 - few runs need it
-
     values: dict[str, str] = {}
     for binding in parser.parse_stream(StringIO(text_of(path))):
         if binding.error:

@@ -48,6 +48,7 @@ from gong.harness.run.set_up.paths import ARCHIVE
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervised import is_sandboxed
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
+lazy from gong.harness.applications.stack.compose import files, translation
 
 _HTTP: Final = "http://{}"
 _HEALTH_TIMEOUT_S: Final = 2.0
@@ -216,8 +217,6 @@ class Stack(WithRoles, Configurable):
             options: the arguments of the constructor. A role among them replaces the service of
                 that name and keeps its variables and addresses, and None leaves the service out.
         """
-        from gong.harness.applications.stack.compose import files, translation  # noqa: PLC0415 - it loads PyYAML
-
         base, own = _callers_directory(), Stack.__init__.__kwdefaults__ or {}
         choices: dict[str, Any] = {"counts": counts, "ports": ports, "kinds": kinds}
         if not path or not all(isinstance(each, Mapping | None) for each in choices.values()):

@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 from gong.harness.cluster.disk.contents import PAGE_BYTES, Contents
 from gong.harness.cluster.disk.crash_models import MODELS, Record
 from gong.harness.cluster.disk.inodes import CallError, Inode
+lazy from gong.harness.files.archives import ROOT, members_of
 
 CACHE_PAGES_MAX: Final = 256 * 2**20 // PAGE_BYTES
 """Beyond this amount of unsynced data, everything is synced, as a kernel would write it back."""
@@ -242,8 +243,6 @@ class Volume:
 
     def load(self, archive: Path) -> None:
         """Fill an empty volume with durable files, without a request of the kernel for each."""
-        from gong.harness.files.archives import ROOT, members_of  # noqa: PLC0415 - few disks need it
-
         inodes = {"": self.root}
         for member in members_of(archive):
             if member.path == ROOT:

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
+lazy from rich import console, progress
 
 from gong.harness.concurrency.interrupts import Termination
 from gong.harness.containers.images.archives import Archive, Listed
@@ -256,8 +257,6 @@ def _progress(name: str, total_bytes: int) -> Iterator[Callable[[int], None]]:
     if not sys.stderr.isatty():
         yield lambda _: None
         return
-    from rich import console, progress  # noqa: PLC0415 - most runs unpack nothing
-
     columns = progress.BarColumn(), progress.DownloadColumn(), progress.TimeRemainingColumn()
     with progress.Progress(*columns, console=console.Console(stderr=True), transient=True) as bar:
         task = bar.add_task(name, total=total_bytes)

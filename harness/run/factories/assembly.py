@@ -3,12 +3,11 @@
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.roles import WithRoles
 from gong.harness.run.topology import REPLICAS, Topology
+lazy from gong.harness.applications.run import application
 
 
 def topology_of(system: System) -> Topology:
     """Return how the nodes of a system relate to each other."""
     if isinstance(system, WithRoles):
-        from gong.harness.applications.run import application  # noqa: PLC0415 - only for stacks
-
         return application.Application(system)
     return REPLICAS

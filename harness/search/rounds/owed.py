@@ -12,17 +12,13 @@ from gong.harness.planning.variation import VariedSystem
 from gong.harness.search.rounds.obligation import Measure, Obligation
 from gong.harness.search.rounds.possibilities import Possibilities
 from gong.harness.search.rounds.servers import of_servers
+lazy from gong.harness.applications.rounds import of_stacks
 
 
 def obligations_of(given: PartialOptions, system: VariedSystem) -> list[Obligation]:
     """Return the obligations of a round, in the order of their first turns. Raises InputError."""
     test = Possibilities(given, system)
-    if system.repertoire.round == "stacks":
-        from gong.harness.applications.rounds import of_stacks  # noqa: PLC0415 - only for stacks
-
-        listed = [*of_stacks(test)]
-    else:
-        listed = [*of_servers(test)]
+    listed = [*of_stacks(test)] if system.repertoire.round == "stacks" else [*of_servers(test)]
     # No kind of run that the test allows is left out.
     used = {each.assignment.recipe for each in listed}
     for recipe in test.recipes:

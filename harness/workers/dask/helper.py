@@ -25,6 +25,8 @@ from pathlib import Path
 from queue import Empty, Queue
 from typing import Any, Final, NamedTuple
 
+lazy from distributed import get_worker
+
 import gong
 from gong.checker.budget import sharing_memory
 from gong.harness.errors import InputError, WorkLost
@@ -63,8 +65,6 @@ def build() -> str:
 
 def run_task(session: Session, files: bytes, call: bytes) -> bytes:
     """Perform a pickled call in this thread's helper, and return the pickled outcome."""
-    from distributed import get_worker  # noqa: PLC0415 - the helper itself does not need Dask
-
     worker = get_worker()
     if build() != session.build:
         raise InputError(mismatch(worker.address, build(), session.build))

@@ -42,6 +42,7 @@ from gong.node.wire.messages import (
     TransferRequest,
     leads_not,
 )
+lazy from gong.node.runtime.monitoring.metricsport import MetricsPort, NoMetrics
 
 _log = logger("client")
 
@@ -135,10 +136,7 @@ async def say_why(
         credentials=credentials,
     )
     if (at := own.metrics_address) is not None:
-        # Imported lazily, as in a running replica. The replica is alive, and the probes must say
-        # so, or a supervisor would kill it.
-        from gong.node.runtime.monitoring.metricsport import MetricsPort, NoMetrics  # noqa: PLC0415
-
+        # The replica is alive, and the probes must say so, or a supervisor would kill it.
         probes = MetricsPort(
             NoMetrics(), replica=replica, obstacle=reason, has_diverged=has_diverged
         )

@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, Final
+lazy from importlib.metadata import distributions
 
 _STANDARD_FOLDER: Final = os.path.dirname(os.__file__)  # noqa: PTH120 - a prefix
 
@@ -101,8 +102,6 @@ class OwnCode:
 
     @cached_property
     def _installed(self) -> set[str]:
-        from importlib.metadata import distributions  # noqa: PLC0415 - it would slow every start
-
         is_any_installed = bool(self._installed_elsewhere) or any(
             is_installed(_location_of(package)) for package in self._given
         )
@@ -142,8 +141,6 @@ def _files_in(record: str) -> list[str]:
 
 @cache
 def _installed_from_directories() -> frozenset[str]:
-    from importlib.metadata import distributions  # noqa: PLC0415 - it would slow every check
-
     return frozenset(
         file.parts[0].removesuffix(".py")
         for distribution in distributions()

@@ -7,7 +7,7 @@ uncovered moment in a short interval is a scan of one block by `list.index`.
 
 from typing import Final
 
-from gong.checker.limits import watched
+lazy from gong.checker.limits import watched
 
 _BLOCK: Final = 512
 """About the square root of a long history (200,000 moments). The measured optimum is flat."""

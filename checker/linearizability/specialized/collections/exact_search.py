@@ -24,8 +24,6 @@ from collections.abc import Callable, Hashable
 from functools import cache
 from typing import Final
 
-from gong.checker.limits import Watch, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.lowered import (
     ANYTHING,
     INSERT,
@@ -36,13 +34,15 @@ from gong.checker.linearizability.specialized.lowered import (
     Columns,
     ExactProblem,
 )
-from gong.checker.model import UNKNOWN, Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.collection import Collection
-from gong.checker.models.priority_queue import rank
-from gong.checker.support.native_part import native_part
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.limits import Watch, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.model import UNKNOWN, Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.collection import Collection
+lazy from gong.checker.models.priority_queue import rank
+lazy from gong.checker.support.native_part import native_part
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 _UNSEEN: Final = ("unseen",)
 """Represents every item that no operation returned. Without priorities they are interchangeable."""

@@ -24,16 +24,16 @@ from heapq import heapify, heappop, heappush
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import Ahead, QueueCycle, mention
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.explain.findings import Ahead, QueueCycle, mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
     refuted,
 )
-from gong.checker.linearizability.specialized.collections import unknown_removals
-from gong.checker.linearizability.specialized.collections.lifetimes import (
+lazy from gong.checker.linearizability.specialized.collections import unknown_removals
+lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
     ItemEvent,
     ItemOperation,
@@ -43,8 +43,8 @@ from gong.checker.linearizability.specialized.collections.lifetimes import (
     gather,
     place_empties,
 )
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 
 class DistinctQueue:

@@ -25,25 +25,25 @@ from typing import Final, Self
 
 from msgspec import structs
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     KeyEngine,
     Refuted,
 )
-from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
-from gong.checker.linearizability.specialized.collections.priority_queue import (
+lazy from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
+lazy from gong.checker.linearizability.specialized.collections.priority_queue import (
     DistinctPriorityQueue,
 )
-from gong.checker.linearizability.specialized.dive import dive
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.model import Model
-from gong.checker.models.built_in import traits_of
-from gong.checker.models.collection import Collection
-from gong.checker.models.priority_queue import rank
-from gong.checker.values import token
-from gong.history import Operation, Outcome
+lazy from gong.checker.linearizability.specialized.dive import dive
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.models.collection import Collection
+lazy from gong.checker.models.priority_queue import rank
+lazy from gong.checker.values import token
+lazy from gong.history import Operation, Outcome
 
 _WAYS_MAX: Final = 4
 """The number of equal items that are tried for one take."""

@@ -29,7 +29,7 @@ from typing import ClassVar
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.findings import (
     NeverEmpty,
     NeverInserted,
     OutOfOrder,
@@ -38,12 +38,12 @@ from gong.checker.explain.findings import (
     mention,
     precedence,
 )
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Declined, Refuted, refuted
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.model import Model
-from gong.checker.values import show, token
-from gong.history import Operation
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Declined, Refuted, refuted
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import show, token
+lazy from gong.history import Operation
 
 
 class ItemOperation(Struct, gc=False):

@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.specialized.collections.lifetimes import ItemEvent
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.specialized.collections.lifetimes import ItemEvent
 
 _WORD: Final = 512
 """The moments per word of the bitmap, chosen so that a lookup examines only a few words."""

@@ -20,16 +20,16 @@ the engine with brute force.
 from heapq import heappop, heappush
 from typing import Final
 
-from gong.checker.explain.findings import GreaterPresent, mention
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.explain.findings import GreaterPresent, mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
     refuted,
 )
-from gong.checker.linearizability.specialized.collections import unknown_removals
-from gong.checker.linearizability.specialized.collections.lifetimes import (
+lazy from gong.checker.linearizability.specialized.collections import unknown_removals
+lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
     ItemEvent,
     ItemOperation,
@@ -41,9 +41,9 @@ from gong.checker.linearizability.specialized.collections.lifetimes import (
     place_empties,
     shortest_cover,
 )
-from gong.checker.model import Model
-from gong.checker.models.priority_queue import Rank, rank
-from gong.history import Operation
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.priority_queue import Rank, rank
+lazy from gong.history import Operation
 
 _BLOCK: Final = 256
 """The moments per block with a cached minimum: about the square root of a long history."""

@@ -17,16 +17,18 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
-from gong.checker.linearizability.specialized.collections.greedy_matching import with_distinct_items
-from gong.checker.linearizability.specialized.contradiction import contradiction
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.model import Model
-from gong.checker.models.collection import Collection
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
+lazy from gong.checker.linearizability.specialized.collections.greedy_matching import (
+    with_distinct_items,
+)
+lazy from gong.checker.linearizability.specialized.contradiction import contradiction
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.collection import Collection
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 _COPIES_MAX: Final = 20
 """An item with more copies was not merely resent. The exact search suits such histories better."""

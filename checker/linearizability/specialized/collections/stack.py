@@ -19,11 +19,11 @@ The characterization is from Abdulla et al. (see `lifetimes`) and is proved inde
 `tests/property` compares the engine with brute force.
 """
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.collections import unknown_removals
-from gong.checker.linearizability.specialized.collections.cover import Cover
-from gong.checker.linearizability.specialized.collections.lifetimes import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.collections import unknown_removals
+lazy from gong.checker.linearizability.specialized.collections.cover import Cover
+lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
     ItemEvent,
     ItemOperation,
@@ -33,10 +33,10 @@ from gong.checker.linearizability.specialized.collections.lifetimes import (
     gather,
     place_empties,
 )
-from gong.checker.linearizability.specialized.collections.line import EventList
-from gong.checker.linearizability.specialized.collections.stack_evidence import refute
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.linearizability.specialized.collections.line import EventList
+lazy from gong.checker.linearizability.specialized.collections.stack_evidence import refute
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 
 class DistinctStack:

@@ -8,15 +8,15 @@ resulting closed set is a violation on its own. Items that it does not need are 
 from collections.abc import Iterable
 from typing import Final
 
-from gong.checker.explain.findings import Blocked, NoBottomItem, mention
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.specialized.collections.lifetimes import (
+lazy from gong.checker.explain.findings import Blocked, NoBottomItem, mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
     ItemOperation,
     Lifetime,
     cover_of,
 )
-from gong.checker.model import Model
+lazy from gong.checker.model import Model
 
 _STARTS: Final = 12
 """The number of starting items. The smallest closure is kept; most starts give the same one."""

@@ -24,21 +24,21 @@ from typing import Final, Protocol
 
 from msgspec import structs
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.collections.lifetimes import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
     Contents,
     ItemEvent,
     ItemOperation,
     Lifetime,
     Role,
 )
-from gong.checker.linearizability.specialized.contradiction import contradiction
-from gong.checker.linearizability.specialized.ranks import FOREVER
-from gong.checker.model import Model
-from gong.checker.models.priority_queue import rank
+lazy from gong.checker.linearizability.specialized.contradiction import contradiction
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.priority_queue import rank
 
-Arrange = Callable[[Contents], list[ItemEvent] | Refuted]
+type Arrange = Callable[[Contents], list[ItemEvent] | Refuted]
 """A function that decides a history while ignoring its takes with unknown outcome."""
 
 

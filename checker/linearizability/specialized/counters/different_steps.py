@@ -26,20 +26,20 @@ from collections.abc import Hashable, Iterator
 from itertools import accumulate, islice, pairwise
 from typing import Final, Self
 
-from gong.checker.explain.findings import CounterDecreased, TooFewAdds, TooManyAdds, mention
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.explain.findings import CounterDecreased, TooFewAdds, TooManyAdds, mention
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
     refuted,
 )
-from gong.checker.linearizability.specialized.counters import rising_sums
-from gong.checker.linearizability.specialized.dive import dive
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.model import Model
-from gong.checker.models.counter import plain_sum
-from gong.history import Operation
+lazy from gong.checker.linearizability.specialized.counters import rising_sums
+lazy from gong.checker.linearizability.specialized.dive import dive
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.counter import plain_sum
+lazy from gong.history import Operation
 
 _WAYS_MAX: Final = 20
 """The number of ways to form one sum that are tried."""

@@ -16,25 +16,25 @@ from heapq import heappop, heappush
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.findings import (
     CounterDecreased,
     NoSuchSum,
     TooFewAdds,
     TooManyAdds,
     mention,
 )
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
     refuted,
 )
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.model import Model
-from gong.checker.models.counter import plain_sum
-from gong.checker.values import Value
-from gong.history import Operation
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.counter import plain_sum
+lazy from gong.checker.values import Value
+lazy from gong.history import Operation
 
 
 class EqualSteps:

@@ -12,8 +12,6 @@ from collections.abc import Callable
 from functools import cache
 from typing import Final
 
-from gong.checker.limits import LimitReached, Watch, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
 from gong.checker.linearizability.specialized.lowered import (
     INSERT,
     LOOK,
@@ -21,9 +19,11 @@ from gong.checker.linearizability.specialized.lowered import (
     Columns,
     ExactProblem,
 )
-from gong.checker.model import Model
-from gong.checker.support.native_part import native_part
-from gong.history import Operation
+lazy from gong.checker.limits import LimitReached, Watch, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.model import Model
+lazy from gong.checker.support.native_part import native_part
+lazy from gong.history import Operation
 
 _SUM_MAX: Final = 2**60
 """The largest sum that the native search supports, leaving room for differences."""

@@ -20,7 +20,8 @@ from typing import Final, Self
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import (
+from gong.history import Operation
+lazy from gong.checker.explain.findings import (
     Empty,
     EndsIn,
     Finding,
@@ -31,22 +32,24 @@ from gong.checker.explain.findings import (
     PutInTheMiddle,
     mention,
 )
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     Refuted,
     refuted,
 )
-from gong.checker.linearizability.specialized.lists.evidence import simple_violation
-from gong.checker.linearizability.specialized.registers import chains
-from gong.checker.linearizability.specialized.registers.chain_evidence import Accesses, ValueWrite
-from gong.checker.model import Model
-from gong.checker.models.append_list import tokens_of
-from gong.checker.models.names import OVERWRITES
-from gong.checker.values import Value, show, token
-from gong.history import Operation
-from gong.history.operation import READS
+lazy from gong.checker.linearizability.specialized.lists.evidence import simple_violation
+lazy from gong.checker.linearizability.specialized.registers import chains
+lazy from gong.checker.linearizability.specialized.registers.chain_evidence import (
+    Accesses,
+    ValueWrite,
+)
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.append_list import tokens_of
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history.operation import READS
 
 _EMPTY: Final = ("nothing",)
 """A sentinel for the empty state before the first piece. It occurs in no history."""

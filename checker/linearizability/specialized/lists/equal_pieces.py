@@ -13,9 +13,6 @@ As in `appends`, no piece may be a prefix of another, so that strings can be spl
 from collections.abc import Callable, Hashable
 from functools import cache
 
-from gong.checker.limits import Watch, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.lists.appends import StringHistory
 from gong.checker.linearizability.specialized.lowered import (
     APPEND,
     LOOK,
@@ -25,9 +22,12 @@ from gong.checker.linearizability.specialized.lowered import (
     Columns,
     ExactProblem,
 )
-from gong.checker.model import Model
-from gong.checker.support.native_part import native_part
-from gong.history import Operation
+lazy from gong.checker.limits import Watch, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.lists.appends import StringHistory
+lazy from gong.checker.model import Model
+lazy from gong.checker.support.native_part import native_part
+lazy from gong.history import Operation
 
 
 class EqualPieces:

@@ -11,7 +11,8 @@ from collections import Counter
 from collections.abc import Hashable, Sequence
 from typing import Final
 
-from gong.checker.explain.findings import (
+from gong.history import Operation
+lazy from gong.checker.explain.findings import (
     AppendedLater,
     AppendedOnce,
     ElementLost,
@@ -22,10 +23,9 @@ from gong.checker.explain.findings import (
     mention,
     precedence,
 )
-from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.model import Model
 
 _ELEMENTS_MAX: Final = 1_000_000
 """The limit on elements examined over all reads, about 0.3 s. It delays a known verdict."""

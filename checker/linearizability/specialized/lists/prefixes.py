@@ -16,14 +16,14 @@ from collections import defaultdict
 from collections.abc import Hashable
 from heapq import heappop, heappush
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.contradiction import contradiction
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.model import Model
-from gong.checker.models.append_list import tokens_of
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.contradiction import contradiction
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.append_list import tokens_of
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 
 class ListPrefixes:

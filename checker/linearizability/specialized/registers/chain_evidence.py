@@ -9,7 +9,7 @@ from collections.abc import Callable, Hashable
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.findings import (
     LISTED_MAX,
     Finding,
     Mention,
@@ -26,11 +26,11 @@ from gong.checker.explain.findings import (
     mention,
     precedence,
 )
-from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.specialized.blocks import Block
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.specialized.blocks import Block
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 
 def _itself(value: Hashable) -> Hashable:

@@ -28,14 +28,14 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.explain.wording import describe_value
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Declined, Refuted
-from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
-from gong.checker.linearizability.specialized.contradiction import contradiction
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.linearizability.specialized.registers import recurring
-from gong.checker.linearizability.specialized.registers.chain_evidence import (
+lazy from gong.checker.explain.wording import describe_value
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Declined, Refuted
+lazy from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
+lazy from gong.checker.linearizability.specialized.contradiction import contradiction
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.linearizability.specialized.registers import recurring
+lazy from gong.checker.linearizability.specialized.registers.chain_evidence import (
     Accesses,
     Evidence,
     ValueChain,
@@ -43,8 +43,8 @@ from gong.checker.linearizability.specialized.registers.chain_evidence import (
     ValueWrite,
     walk,
 )
-from gong.checker.model import Model
-from gong.history import Operation
+lazy from gong.checker.model import Model
+lazy from gong.history import Operation
 
 _NONE: Final = object()
 """A sentinel for "no value", because null is a valid value."""

@@ -11,10 +11,10 @@ precedes no earlier operation in real time, and no later operation precedes it.
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.linearizability.specialized.registers.chains import ChainOrder
-from gong.history import Operation
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.linearizability.specialized.registers.chains import ChainOrder
+lazy from gong.history import Operation
 
 
 def insert(

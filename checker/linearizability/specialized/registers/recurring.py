@@ -43,9 +43,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.specialized.blocks import Block, find_conflict
-from gong.checker.linearizability.specialized.ranks import FOREVER
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.specialized.blocks import Block, find_conflict
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER
 
 _TRIED_MAX: Final = 100
 """A counterexample with more blocks is not minimized, because that takes quadratic time."""

@@ -8,16 +8,19 @@ O(n log n).
 
 from collections.abc import Hashable
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.registers import chains
-from gong.checker.linearizability.specialized.registers.chain_evidence import Accesses, ValueWrite
-from gong.checker.linearizability.specialized.registers.observations import insert
-from gong.checker.model import Model
-from gong.checker.models.names import OVERWRITES
-from gong.checker.values import token
-from gong.history import Operation
-from gong.history.operation import READS
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.registers import chains
+lazy from gong.checker.linearizability.specialized.registers.chain_evidence import (
+    Accesses,
+    ValueWrite,
+)
+lazy from gong.checker.linearizability.specialized.registers.observations import insert
+lazy from gong.checker.model import Model
+lazy from gong.checker.models.names import OVERWRITES
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
+lazy from gong.history.operation import READS
 
 
 class RegisterZones:

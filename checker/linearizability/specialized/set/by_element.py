@@ -11,15 +11,15 @@ P. A. Abdulla et al. do the same ("Efficient linearizability monitoring", PLDI 2
 
 from collections.abc import Hashable
 
-from gong.checker.explain.findings import Element
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.set.evidence import kind_of
-from gong.checker.linearizability.specialized.toggles import ToggleUse, decide
-from gong.checker.linearizability.witness import merge
-from gong.checker.model import Model
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.explain.findings import Element
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.set.evidence import kind_of
+lazy from gong.checker.linearizability.specialized.toggles import ToggleUse, decide
+lazy from gong.checker.linearizability.witness import merge
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 
 class SetElements:

@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from gong.checker.explain.findings import (
+lazy from gong.checker.explain.findings import (
     Element,
     ElementTwice,
     Mention,
@@ -19,13 +19,13 @@ from gong.checker.explain.findings import (
     SetCycle,
     mention,
 )
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Declined, Refuted, refuted
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.linearizability.specialized.toggles import ToggleKind, ToggleUse, decide
-from gong.checker.model import Model
-from gong.checker.values import Value, show, token
-from gong.history import Operation, Outcome
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Declined, Refuted, refuted
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.linearizability.specialized.toggles import ToggleKind, ToggleUse, decide
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import Value, show, token
+lazy from gong.history import Operation, Outcome
 
 _PLAIN: Final = frozenset({str, int, type(None)})
 """The types whose values are their own tokens."""

@@ -13,15 +13,15 @@ from collections.abc import Callable, Hashable
 from functools import cache
 from typing import Final, NamedTuple
 
-from gong.checker.limits import Watch, watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.contradiction import contradiction, first_stuck
-from gong.checker.linearizability.specialized.set.evidence import kind_of
 from gong.checker.linearizability.specialized.toggles import ToggleKind
-from gong.checker.model import Model
-from gong.checker.support.native_part import native_part, unexpected_status
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.limits import Watch, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.contradiction import contradiction, first_stuck
+lazy from gong.checker.linearizability.specialized.set.evidence import kind_of
+lazy from gong.checker.model import Model
+lazy from gong.checker.support.native_part import native_part, unexpected_status
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 _ROLES: Final = {ToggleKind.UP: 0, ToggleKind.DOWN: 1, ToggleKind.IS_UP: 2, ToggleKind.IS_DOWN: 3}
 _READ: Final = 4

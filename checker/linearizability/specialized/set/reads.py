@@ -33,11 +33,11 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.explain.findings import Element
-from gong.checker.limits import watched
-from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
-from gong.checker.linearizability.specialized.ranks import FOREVER, end
-from gong.checker.linearizability.specialized.set.evidence import (
+lazy from gong.checker.explain.findings import Element
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
+lazy from gong.checker.linearizability.specialized.set.evidence import (
     Link,
     elements_of,
     kind_of,
@@ -46,11 +46,11 @@ from gong.checker.linearizability.specialized.set.evidence import (
     of_repetition,
     uses_of,
 )
-from gong.checker.linearizability.specialized.set.schedule import schedule
-from gong.checker.linearizability.specialized.toggles import ToggleKind, decide
-from gong.checker.model import Model
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.linearizability.specialized.set.schedule import schedule
+lazy from gong.checker.linearizability.specialized.toggles import ToggleKind, decide
+lazy from gong.checker.model import Model
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 _LOOKED_AT_MAX: Final = 1_000_000
 """The limit on elements times reads examined individually: about a second and 100 MB."""

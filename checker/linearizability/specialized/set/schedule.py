@@ -16,12 +16,12 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import check_time, watched
-from gong.checker.linearizability.specialized.ranks import end
-from gong.checker.linearizability.specialized.set.evidence import elements_of, kind_of
-from gong.checker.linearizability.specialized.toggles import ToggleKind
-from gong.checker.values import token
-from gong.history import Operation
+lazy from gong.checker.limits import check_time, watched
+lazy from gong.checker.linearizability.specialized.ranks import end
+lazy from gong.checker.linearizability.specialized.set.evidence import elements_of, kind_of
+lazy from gong.checker.linearizability.specialized.toggles import ToggleKind
+lazy from gong.checker.values import token
+lazy from gong.history import Operation
 
 _DEPTH_MAX: Final = 100
 """The limit on nested reads that let another go first. Python's stack overflows at about 400."""

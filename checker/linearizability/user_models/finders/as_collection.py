@@ -4,27 +4,36 @@ The result of a removal may depend on an insertion long before it, which is hard
 for the built-in collections take polynomial time. Their order is replayed against the user's model.
 """
 
-# ruff: noqa: PLC0415
-
 from collections.abc import Iterator
 from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.limits import LimitReached, check_limits, current_meter, limited, watched
-from gong.checker.linearizability.key_engine import (
+lazy from gong.checker.limits import LimitReached, check_limits, current_meter, limited, watched
+lazy from gong.checker.linearizability.key_engine import (
     Accepted,
     Declined,
     KeyEngine,
     Refuted,
     invalid_operation,
 )
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.linearizability.user_models.finders.guessed import replayed
-from gong.checker.model import UNKNOWN, Model
-from gong.checker.values import Value
-from gong.history import Operation
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.linearizability.specialized.collections.exact_search import (
+    ExactCollectionSearch,
+)
+lazy from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
+lazy from gong.checker.linearizability.specialized.collections.priority_queue import (
+    DistinctPriorityQueue,
+)
+lazy from gong.checker.linearizability.specialized.collections.stack import DistinctStack
+lazy from gong.checker.linearizability.user_models.finders.guessed import replayed
+lazy from gong.checker.model import UNKNOWN, Model
+lazy from gong.checker.models.fifo_queue import FifoQueue
+lazy from gong.checker.models.priority_queue import PriorityQueue
+lazy from gong.checker.models.stack import Stack
+lazy from gong.checker.values import Value
+lazy from gong.history import Operation
 
 _EXACT_WORK: Final = 500_000
 """The work of the exact search of a collection, if the polynomial engine declines the history."""
@@ -88,15 +97,6 @@ def _collections() -> list[tuple[Model, KeyEngine, str, str, int]]:
 
     The sign -1 stands for removing the least number. Few searches get here, so the imports are local.
     """
-    from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
-    from gong.checker.linearizability.specialized.collections.priority_queue import (
-        DistinctPriorityQueue,
-    )
-    from gong.checker.linearizability.specialized.collections.stack import DistinctStack
-    from gong.checker.models.fifo_queue import FifoQueue
-    from gong.checker.models.priority_queue import PriorityQueue
-    from gong.checker.models.stack import Stack
-
     return [
         (FifoQueue(), DistinctQueue(), "enqueue", "dequeue", 1),
         (Stack(), DistinctStack(), "push", "pop", 1),
@@ -112,10 +112,6 @@ def _check_as(
         return declined
     if not isinstance(found := engine.decide(part, model), Declined):
         return found
-    from gong.checker.linearizability.specialized.collections.exact_search import (
-        ExactCollectionSearch,
-    )
-
     exact = ExactCollectionSearch()
     try:
         with limited(current_meter().allowing(_EXACT_WORK)):

@@ -6,13 +6,13 @@ costs time but cannot change a verdict. If no order is found, nothing has been p
 
 from collections.abc import Iterator
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import watched
-from gong.checker.linearizability.search.lowering import OBSERVER, NativeRun, NativeSearch
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.table import IMPOSSIBLE
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.search.lowering import OBSERVER, NativeRun, NativeSearch
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.linearizability.user_models.guessed_declarations import Guesser
 
 
 class _NoObserver(Exception):

@@ -10,20 +10,20 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final
 
-from gong.checker.errors import ModelError, StepError
-from gong.checker.limits import spend
-from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
-from gong.checker.linearizability.search.guided import AdditiveSearch
-from gong.checker.linearizability.search.lowering import NativeRun, lower
-from gong.checker.linearizability.search.prepare import prepare
-from gong.checker.linearizability.search.turns import Search, Slices
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch, replayed
-from gong.checker.linearizability.user_models.guessed_declarations import Guesser
 from gong.checker.model import ILLEGAL, Action, Model, State
-from gong.checker.models.classes.model import ClassModel, is_match
-from gong.checker.models.classes.snapshots import is_plain, restored
-from gong.history import Operation
+lazy from gong.checker.errors import ModelError, StepError
+lazy from gong.checker.limits import spend
+lazy from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
+lazy from gong.checker.linearizability.search.guided import AdditiveSearch
+lazy from gong.checker.linearizability.search.lowering import NativeRun, lower
+lazy from gong.checker.linearizability.search.prepare import prepare
+lazy from gong.checker.linearizability.search.turns import Search, Slices
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.linearizability.user_models.finders.guessed import GuessedSearch, replayed
+lazy from gong.checker.linearizability.user_models.guessed_declarations import Guesser
+lazy from gong.checker.models.classes.model import ClassModel, is_match
+lazy from gong.checker.models.classes.snapshots import is_plain, restored
+lazy from gong.history import Operation
 
 _SAMPLING_WORK: Final = 1_000
 """The guesses need a few real states."""

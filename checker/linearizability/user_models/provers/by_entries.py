@@ -5,13 +5,13 @@ from contextlib import suppress
 from math import inf
 from typing import Final
 
-from gong.checker.limits import LimitReached, current_meter
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
-from gong.checker.linearizability.search.turns import Result, Slices
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.linearizability.user_models.provers.entries.search import EntrySearch
-from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.limits import LimitReached, current_meter
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.search.exhaustive import ExhaustiveSearch
+lazy from gong.checker.linearizability.search.turns import Result, Slices
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.linearizability.user_models.provers.entries.search import EntrySearch
+lazy from gong.checker.models.classes.model import ClassModel
 
 _HEAD_START: Final = 200_000
 _PER_EVENT: Final = 2_000

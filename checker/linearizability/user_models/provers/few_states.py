@@ -8,10 +8,16 @@ What holds in all of them is therefore as good as a declaration, and may be used
 from collections.abc import Iterator
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import current_meter
-from gong.checker.linearizability.search.lowering import OBSERVER, OTHER, OVERWRITE, Effect, Lowered
-from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import current_meter
+lazy from gong.checker.linearizability.search.lowering import (
+    OBSERVER,
+    OTHER,
+    OVERWRITE,
+    Effect,
+    Lowered,
+)
+lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 
 _STEPS_MAX: Final = 50_000
 """The limit on calls of the model, which take about as long as the search that precedes them."""

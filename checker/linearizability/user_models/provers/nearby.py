@@ -17,20 +17,20 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.counterexamples import counterexample_of
-from gong.checker.errors import ModelError
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.limits import current_meter, watched
-from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.search.causes import explain_briefly
-from gong.checker.linearizability.search.lowering import NativeRun, NativeSearch, lower
-from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.linearizability.search.wing_gong import SearchStuck
-from gong.checker.model import Action, Restarted, State
-from gong.checker.models.locality import Locality
-from gong.checker.stamps import first_regression, stamp_of
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.history import Operation, Outcome
+lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.limits import current_meter, watched
+lazy from gong.checker.linearizability.key_engine import Refuted
+lazy from gong.checker.linearizability.search.causes import explain_briefly
+lazy from gong.checker.linearizability.search.lowering import NativeRun, NativeSearch, lower
+lazy from gong.checker.linearizability.search.prepare import Problem, prepare
+lazy from gong.checker.linearizability.search.wing_gong import SearchStuck
+lazy from gong.checker.model import Action, Restarted, State
+lazy from gong.checker.models.locality import Locality
+lazy from gong.checker.stamps import first_regression, stamp_of
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.history import Operation, Outcome
 
 _SUSPECT_MIN: Final = 50
 """Before this response, a search of the whole object is as quick, and explains more."""
@@ -39,7 +39,7 @@ _BEGINNINGS: Final = (0, 3, 15)
 """How many of the latest results that show the object are passed over. The calls that overlap the beginning of an
 excerpt may seem to take effect twice, and so hide a violation that follows at once."""
 
-_Excerpt = tuple[list[Operation], State, Step, float]
+type _Excerpt = tuple[list[Operation], State, Step, float]
 """Operations, their initial state, the step that leaves them, and the rank by which that state had been reached."""
 
 

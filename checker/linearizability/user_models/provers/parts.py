@@ -13,25 +13,25 @@ from dataclasses import replace
 from itertools import chain, islice, repeat, zip_longest
 from typing import Final
 
-from gong.checker.explain.diagnosis.own_models import difference_in_part
-from gong.checker.explain.findings import mentions_in
-from gong.checker.limits import current_meter, watched
-from gong.checker.linearizability.key_engine import Refuted, refuted
-from gong.checker.linearizability.search.causes import mention
-from gong.checker.linearizability.search.culprit import first_failure
-from gong.checker.linearizability.search.lowering import (
+lazy from gong.checker.explain.diagnosis.own_models import difference_in_part
+lazy from gong.checker.explain.findings import mentions_in
+lazy from gong.checker.limits import current_meter, watched
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.search.causes import mention
+lazy from gong.checker.linearizability.search.culprit import first_failure
+lazy from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeRun,
     NativeSearch,
     lower,
 )
-from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
-from gong.checker.linearizability.user_models.provers.few_states import with_proven_effects
-from gong.checker.linearizability.user_models.provers.windows import search_windows
-from gong.checker.model import State
-from gong.checker.models.source.agreement import disagreement
-from gong.checker.models.source.projection import (
+lazy from gong.checker.linearizability.search.prepare import Problem, prepare
+lazy from gong.checker.linearizability.user_models.finders.greedy.search import GreedySearch
+lazy from gong.checker.linearizability.user_models.provers.few_states import with_proven_effects
+lazy from gong.checker.linearizability.user_models.provers.windows import search_windows
+lazy from gong.checker.model import State
+lazy from gong.checker.models.source.agreement import disagreement
+lazy from gong.checker.models.source.projection import (
     Projection,
     Traces,
     part_of,
@@ -39,13 +39,13 @@ from gong.checker.models.source.projection import (
     successors,
     view_of,
 )
-from gong.checker.models.source.terms import STATE, Application, Path, Term, field, subterms
-from gong.checker.models.source.tracing import UntraceableError
-from gong.checker.support.records import fields_of
-from gong.checker.support.shrink_steps import Part, PartKind, Rule, Step
-from gong.checker.values import Value, scalars
+lazy from gong.checker.models.source.terms import STATE, Application, Path, Term, field, subterms
+lazy from gong.checker.models.source.tracing import UntraceableError
+lazy from gong.checker.support.records import fields_of
+lazy from gong.checker.support.shrink_steps import Part, PartKind, Rule, Step
+lazy from gong.checker.values import Value, scalars
 
-Parts = tuple[Part, ...]
+type Parts = tuple[Part, ...]
 
 _VALUES_MAX: Final = 3
 """The number of differing values that are tried on each side of a mismatch."""

@@ -12,18 +12,18 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import current_meter, watched
-from gong.checker.linearizability.search.culprit import EXTRA_WORK, first_failure
-from gong.checker.linearizability.search.lowering import (
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import current_meter, watched
+lazy from gong.checker.linearizability.search.culprit import EXTRA_WORK, first_failure
+lazy from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeRun,
     NativeSearch,
     lower,
 )
-from gong.checker.linearizability.search.prepare import Problem, prepare
-from gong.checker.models.starting import starting_in
-from gong.history import Outcome
+lazy from gong.checker.linearizability.search.prepare import Problem, prepare
+lazy from gong.checker.models.starting import starting_in
+lazy from gong.history import Outcome
 
 _MARGINS: Final = (1, 4, 16)
 """The numbers of anchors that successive windows include on each side of the suspected place."""

@@ -6,6 +6,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+lazy import trustme
+
 from gong.harness.applications.stack.commands import path_of_services
 from gong.harness.applications.stack.private_files import STORAGE, PrivateFiles
 
@@ -34,8 +36,6 @@ _OF_PACKAGES: Final = (
 
 def install(hosts: Sequence[str], bundles: Sequence[Path], files: PrivateFiles) -> None:
     """Issue a certificate for the hosts, and make the run's programs trust it. Raises StartError."""
-    import trustme  # noqa: PLC0415 - an optional dependency
-
     authority = trustme.CA()
     issued = authority.issue_cert(
         *(name for name in hosts if "_" not in name), "localhost", "127.0.0.1"

@@ -21,6 +21,7 @@ from threading import Lock  # noqa: TID251 - importing Trio would double the tim
 from typing import Any, Final
 from urllib.parse import parse_qsl, urlsplit
 lazy from compression import zstd
+lazy from email import message_from_bytes, policy
 
 import h11
 
@@ -160,8 +161,6 @@ def _parsed(data: bytes, content_type: str) -> tuple[str, dict[str, Any]]:
 
 def _parts(data: bytes, content_type: str) -> Iterator[tuple[str, str]]:
     """Yield the fields of a form with files; see RFC 7578. A file stands for its name."""
-    from email import message_from_bytes, policy  # noqa: PLC0415 - it would delay each start
-
     head = f"Content-Type: {content_type}\r\n\r\n".encode("latin-1")
     for number, part in enumerate(message_from_bytes(head + data, policy=policy.HTTP).iter_parts()):
         name = part.get_param("name", str(number), header="content-disposition")

@@ -22,7 +22,8 @@ from gong.checker.explain.findings import (
     mention,
 )
 from gong.checker.explain.wording import explanation_of
-from gong.checker.explain.wording.phrases import words_for
+from gong.checker.explain.wording.compose import wording_of
+from gong.checker.explain.wording.phrases import unworded
 from gong.history.positions import Position
 from tests.support.paths import ROOT
 from tests.support.strategies import operation
@@ -40,7 +41,7 @@ def explanation_text(finding, *args, **kwargs):
 
 
 def test_every_kind_of_finding_has_an_explanation() -> None:
-    assert {*get_args(Finding)} <= {*words_for.registry}
+    assert [kind for kind in get_args(Finding) if wording_of(kind) is unworded] == []
 
 
 def test_the_manual_defines_exactly_the_anomalies() -> None:

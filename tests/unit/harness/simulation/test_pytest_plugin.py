@@ -388,7 +388,7 @@ def test_a_suite_that_does_not_use_gong_imports_nothing_of_it(pytester: pytest.P
         def test_it():
             ours = {name for name in sys.modules if name.split(".")[0] in ("gong", "trio", "msgspec")}
             assert ours == {
-                "gong", "gong.harness", "gong.harness.simulation", "gong.on_demand",
+                "gong", "gong.harness", "gong.harness.simulation", "gong.packages",
                 "gong.harness.simulation.pytest_plugin",
             }
         """

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import Final
 
-from gong.checker.linearizability.user_models.finders.greedy.mentions import Mentions
-from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
+lazy from gong.checker.linearizability.user_models.finders.greedy.mentions import Mentions
+lazy from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
 
 _STEP: Final = 0.5
 """A gap that changes by more than this has changed by an update, and not just by the size of a number."""

@@ -11,10 +11,10 @@ from itertools import chain as chain_of, filterfalse, pairwise
 from math import inf
 from typing import Final
 
-from gong.checker.limits import watched
-from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
-from gong.checker.model import Action
-from gong.checker.values import scalars
+lazy from gong.checker.limits import watched
+lazy from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
+lazy from gong.checker.model import Action
+lazy from gong.checker.values import scalars
 
 _CONTRADICTED_MAX: Final = 0.1
 """If real time contradicts more of the neighbours in results, the results show no order of updates."""

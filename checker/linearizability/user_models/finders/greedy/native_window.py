@@ -4,8 +4,8 @@ from bisect import bisect_left
 from collections.abc import Iterator
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.linearizability.search.lowering import (
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     NOT_ASKED,
     OBSERVER,
@@ -14,9 +14,9 @@ from gong.checker.linearizability.search.lowering import (
     NativeRun,
     native_search,
 )
-from gong.checker.linearizability.search.table import TransitionTable
-from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
-from gong.checker.models.starting import starting_in
+lazy from gong.checker.linearizability.search.table import TransitionTable
+lazy from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
+lazy from gong.checker.models.starting import starting_in
 
 _SLICE: Final = 10_000
 """The work between two yields. It is that of many turns, because this search finds the best repairs if it ends."""

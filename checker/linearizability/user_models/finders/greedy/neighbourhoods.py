@@ -9,11 +9,11 @@ from enum import Enum, auto
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from gong.checker.linearizability.user_models.finders.greedy.hints import Hints
-from gong.checker.linearizability.user_models.finders.greedy.mentions import Mentions
-from gong.checker.linearizability.user_models.finders.greedy.native_window import search_window
-from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
-from gong.checker.values import scalars
+lazy from gong.checker.linearizability.user_models.finders.greedy.hints import Hints
+lazy from gong.checker.linearizability.user_models.finders.greedy.mentions import Mentions
+lazy from gong.checker.linearizability.user_models.finders.greedy.native_window import search_window
+lazy from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
+lazy from gong.checker.values import scalars
 
 
 class Movable(Enum):

@@ -4,13 +4,13 @@ from bisect import bisect_right
 from collections.abc import Collection, Hashable, Iterable
 from typing import Final
 
-from gong.checker.errors import StepError
-from gong.checker.limits import check_time, current_meter, watched
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.user_models.guessed_declarations import family_of
-from gong.checker.model import State
-from gong.checker.models.source.comparisons import Comparisons, FailedComparison
-from gong.checker.support.distance import Distance
+lazy from gong.checker.errors import StepError
+lazy from gong.checker.limits import check_time, current_meter, watched
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.user_models.guessed_declarations import family_of
+lazy from gong.checker.model import State
+lazy from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+lazy from gong.checker.support.distance import Distance
 
 _GAP_WORK: Final = 20
 """The work of measuring a gap, and of the hints that use it."""

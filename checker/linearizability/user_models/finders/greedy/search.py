@@ -7,18 +7,18 @@ from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final
 
-from gong.checker.limits import STEP_WORK, current_meter
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.linearizability.user_models.finders.greedy.hints import Hints
-from gong.checker.linearizability.user_models.finders.greedy.mentions import Mentions
-from gong.checker.linearizability.user_models.finders.greedy.neighbourhoods import (
+lazy from gong.checker.limits import STEP_WORK, current_meter
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.linearizability.user_models.finders.greedy.hints import Hints
+lazy from gong.checker.linearizability.user_models.finders.greedy.mentions import Mentions
+lazy from gong.checker.linearizability.user_models.finders.greedy.neighbourhoods import (
     NEIGHBOURHOODS,
     REWIND,
     Neighbourhood,
     Repairs,
 )
-from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
+lazy from gong.checker.linearizability.user_models.finders.greedy.prefixes import Prefix, PrefixTree
 
 _TURN: Final = 1_000
 """The work of one turn of a search for a repair. The one that goes back twice as far begins a turn later."""

@@ -5,13 +5,13 @@ from collections.abc import Hashable, Sequence, Sized
 from functools import lru_cache
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import current_meter, spend
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.model import ILLEGAL, UNKNOWN, Several, State
-from gong.checker.models.classes.model import ClassModel
-from gong.checker.models.classes.snapshots import restored, snapshot_and_parts
-from gong.checker.models.watching.purity import changes_nothing
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import current_meter, spend
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Several, State
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.classes.snapshots import restored, snapshot_and_parts
+lazy from gong.checker.models.watching.purity import changes_nothing
 
 _CALL_WORK: Final = 4
 

@@ -15,9 +15,9 @@ from math import log2
 from operator import attrgetter
 from typing import Final
 
-from gong.checker.limits import current_meter, watched
-from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
-from gong.checker.values import scalars
+lazy from gong.checker.limits import current_meter, watched
+lazy from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
+lazy from gong.checker.values import scalars
 
 # The costs were tuned with `benchmarks.everyday`.
 _PENDING: Final = 1.0
@@ -42,7 +42,7 @@ _RELATED_MAX: Final = 3
 
 _BRANCH_WORK: Final = 3
 
-_Task = Callable[..., Node | None]
+type _Task = Callable[..., Node | None]
 
 
 class Repairs:

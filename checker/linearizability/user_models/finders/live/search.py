@@ -4,18 +4,18 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from gong.checker.errors import ModelError
-from gong.checker.limits import current_meter
 from gong.checker.linearizability.key_engine import Refuted
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.search.wing_gong import SearchAccepted
-from gong.checker.linearizability.user_models.finders.live.repair import Repairs
-from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
-from gong.checker.model import Model, Restarted, as_written, defines
-from gong.checker.models.built_in import is_built_in
-from gong.checker.models.classes.snapshots import UncopyableError
-from gong.checker.models.source.projection import Projection
-from gong.checker.support.progress import note_reached
+lazy from gong.checker.errors import ModelError
+lazy from gong.checker.limits import current_meter
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
+lazy from gong.checker.linearizability.user_models.finders.live.repair import Repairs
+lazy from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
+lazy from gong.checker.model import Model, Restarted, as_written, defines
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.classes.snapshots import UncopyableError
+lazy from gong.checker.models.source.projection import Projection
+lazy from gong.checker.support.progress import note_reached
 
 _PATIENCE_MIN: Final = 20_000
 _PATIENCE_MAX: Final = 200_000

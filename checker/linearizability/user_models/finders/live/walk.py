@@ -5,8 +5,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.linearizability.search.prepare import Problem
-from gong.checker.linearizability.user_models.finders.live.objects import live_object
+lazy from gong.checker.linearizability.search.prepare import Problem
+lazy from gong.checker.linearizability.user_models.finders.live.objects import live_object
 
 
 class Node(Struct, eq=False):

@@ -5,10 +5,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.model import Action
 from gong.checker.models.watching.entries import ABSENT, Content, Mark, Place
-from gong.checker.models.watching.watcher import Effect, Watcher
-from gong.history import Operation
+lazy from gong.checker.model import Action
+lazy from gong.checker.models.watching.watcher import Effect, Watcher
+lazy from gong.history import Operation
 
 ANY: Final = Mark("any content")
 """The content before a write that has not read it."""

@@ -7,12 +7,12 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.counterexamples import counterexample_of
-from gong.checker.explain.explanation import Anomaly
-from gong.checker.linearizability.user_models.provers.entries.calls import ANY, Call
-from gong.checker.linearizability.user_models.provers.entries.sweep import Stage, Stuck, Sweep
-from gong.checker.models.classes.results import Raised, readable
-from gong.checker.models.watching.entries import (
+lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.linearizability.user_models.provers.entries.calls import ANY, Call
+lazy from gong.checker.linearizability.user_models.provers.entries.sweep import Stage, Stuck, Sweep
+lazy from gong.checker.models.classes.results import Raised, readable
+lazy from gong.checker.models.watching.entries import (
     EACH,
     LOG,
     NUMBER,
@@ -23,10 +23,10 @@ from gong.checker.models.watching.entries import (
     Place,
     value_of,
 )
-from gong.checker.support.shrink_steps import Rule, Step
-from gong.checker.values import show
-from gong.checker.verdict import Counterexample
-from gong.history import Operation
+lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.values import show
+lazy from gong.checker.verdict import Counterexample
+lazy from gong.history import Operation
 
 RULE: Final = "entries"
 

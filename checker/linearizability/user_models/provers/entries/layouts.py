@@ -10,12 +10,12 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from gong.checker.model import Action
-from gong.checker.models.classes.model import ClassModel
-from gong.checker.models.classes.snapshots import Snapshot, restored
-from gong.checker.models.watching.entries import ABSENT, UNREAD, Escape, Place, container_of
-from gong.checker.models.watching.watcher import Effect, Watcher
-from gong.checker.support.shrink_steps import Layout, Pattern
+lazy from gong.checker.model import Action
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.classes.snapshots import Snapshot, restored
+lazy from gong.checker.models.watching.entries import ABSENT, UNREAD, Escape, Place, container_of
+lazy from gong.checker.models.watching.watcher import Effect, Watcher
+lazy from gong.checker.support.shrink_steps import Layout, Pattern
 
 _FIRST: Final = 120
 _PER_METHOD: Final = 5

@@ -9,13 +9,13 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import spend
-from gong.checker.linearizability.user_models.provers.entries.calls import Call, Event
-from gong.checker.linearizability.user_models.provers.entries.outlook import Outlook
-from gong.checker.linearizability.user_models.provers.entries.sweep import Sweep
-from gong.checker.models.classes.model import is_match
-from gong.checker.models.classes.snapshots import Snapshot, restored, snapshot
-from gong.checker.models.watching.entries import ABSENT, Content, Place
+lazy from gong.checker.limits import spend
+lazy from gong.checker.linearizability.user_models.provers.entries.calls import Call, Event
+lazy from gong.checker.linearizability.user_models.provers.entries.outlook import Outlook
+lazy from gong.checker.linearizability.user_models.provers.entries.sweep import Sweep
+lazy from gong.checker.models.classes.model import is_match
+lazy from gong.checker.models.classes.snapshots import Snapshot, restored, snapshot
+lazy from gong.checker.models.watching.entries import ABSENT, Content, Place
 
 _STEP_WORK: Final = 40
 

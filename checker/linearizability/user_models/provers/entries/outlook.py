@@ -4,8 +4,6 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Container, Mapping
 
-from gong.checker.limits import spend
-from gong.checker.linearizability.user_models.provers.entries.calls import Call
 from gong.checker.linearizability.user_models.provers.entries.sweep import (
     Edges,
     Entry,
@@ -14,7 +12,9 @@ from gong.checker.linearizability.user_models.provers.entries.sweep import (
     add_minimal,
     edges_from,
 )
-from gong.checker.models.watching.entries import Content, Place
+lazy from gong.checker.limits import spend
+lazy from gong.checker.linearizability.user_models.provers.entries.calls import Call
+lazy from gong.checker.models.watching.entries import Content, Place
 
 Demands = dict[Node, list[int]]
 """For each node, the minimal sets of bits that a configuration must not have among its handicaps: required calls

@@ -4,31 +4,34 @@ from collections.abc import Generator, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
-from gong.checker.errors import StepError
-from gong.checker.limits import current_meter, watched
-from gong.checker.linearizability.key_engine import Accepted, Refuted
-from gong.checker.linearizability.user_models.provers.entries.calls import (
+lazy from gong.checker.errors import StepError
+lazy from gong.checker.limits import current_meter, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.user_models.provers.entries.calls import (
     Behaviour,
     Call,
     Event,
     NotDeterministicError,
     events_of,
 )
-from gong.checker.linearizability.user_models.provers.entries.explanation import RULE, explained
-from gong.checker.linearizability.user_models.provers.entries.layouts import choose
-from gong.checker.linearizability.user_models.provers.entries.order import OrderSearch
-from gong.checker.linearizability.user_models.provers.entries.sweep import (
+lazy from gong.checker.linearizability.user_models.provers.entries.explanation import (
+    RULE,
+    explained,
+)
+lazy from gong.checker.linearizability.user_models.provers.entries.layouts import choose
+lazy from gong.checker.linearizability.user_models.provers.entries.order import OrderSearch
+lazy from gong.checker.linearizability.user_models.provers.entries.sweep import (
     Stuck,
     Sweep,
     TooManyError,
 )
-from gong.checker.linearizability.witness import validate_order
-from gong.checker.models.classes.model import ClassModel
-from gong.checker.models.classes.snapshots import UncopyableError
-from gong.checker.models.watching.entries import Escape
-from gong.checker.models.watching.watcher import Watcher, reject_false_marks
-from gong.checker.support.shrink_steps import Pattern
-from gong.history import Operation, Outcome
+lazy from gong.checker.linearizability.witness import validate_order
+lazy from gong.checker.models.classes.model import ClassModel
+lazy from gong.checker.models.classes.snapshots import UncopyableError
+lazy from gong.checker.models.watching.entries import Escape
+lazy from gong.checker.models.watching.watcher import Watcher, reject_false_marks
+lazy from gong.checker.support.shrink_steps import Pattern
+lazy from gong.history import Operation, Outcome
 
 _ATTEMPTS: Final = ((30, 5_000, None), (None, 5_000, 4), (None, 50_000, None))
 """The patience of each attempt (see `events_of`), and the `most` and `named_max` of its sweep.

@@ -20,10 +20,15 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.checker.limits import spend
-from gong.checker.linearizability.user_models.provers.entries.calls import ANY, Call, Event, Outcome
 from gong.checker.models.watching.entries import ABSENT, Content, Escape, Place
-from gong.checker.models.watching.watcher import Watcher
+lazy from gong.checker.limits import spend
+lazy from gong.checker.linearizability.user_models.provers.entries.calls import (
+    ANY,
+    Call,
+    Event,
+    Outcome,
+)
+lazy from gong.checker.models.watching.watcher import Watcher
 
 _ATTEMPTS_MAX: Final = 40
 """How often one event may try a call. Two calls that compute each other's entries could go on for ever."""
@@ -37,10 +42,10 @@ _SETS_SHARE: Final = 10
 Moves = dict[Content, dict[Content, None]]
 """What one call can do to one entry: the contents after it, for each content before it or for `ANY`."""
 
-Node = tuple[Content, int]
+type Node = tuple[Content, int]
 """A content, and the bits of the required calls that have changed the entry."""
 
-Edges = tuple[int, list[tuple[int, bool, Content]]]
+type Edges = tuple[int, list[tuple[int, bool, Content]]]
 """From one content: the bits of the calls that can leave it as it is, and each change, with the call's bit and
 whether that call is optional."""
 
