@@ -4,8 +4,11 @@ A name that was first used while a test had replaced its source would keep the r
 So a test replaces a name in the module that uses it, whichever tests have run before.
 """
 
+import re
 import sys
 from types import LazyImportType
+
+_OF_GONG = re.compile(r"'gong\.(?!.*\._native)")  # a build may lack the native parts
 
 
 def resolve_lazy_imports():
@@ -15,5 +18,5 @@ def resolve_lazy_imports():
         done.update(left)
         for module in map(sys.modules.get, left):
             for name, value in list(vars(module).items()):
-                if type(value) is LazyImportType and "'gong." in repr(value):
+                if type(value) is LazyImportType and _OF_GONG.search(repr(value)):
                     getattr(module, name)
