@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from gong.checker.check import check as check
 from gong.checker.lint import lint as lint
-from gong.packages import lazy_names, submodules_of
+from gong.packages import public_names, submodules_of
 lazy from gong.checker.assertion import (
     ConsistencyError as ConsistencyError,
     assert_consistent as assert_consistent,
@@ -72,4 +72,5 @@ if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)
     # Loading a submodule would replace a lazy name that is the same as its own. Using these two
     # imports them now, even under PYTHON_LAZY_IMPORTS=all.
-    __all__ = [check.__name__, lint.__name__, *lazy_names(globals())]  # noqa: PLE0604
+    _ = check, lint
+    __all__ = [*public_names(globals())]  # noqa: PLE0604

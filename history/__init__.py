@@ -7,7 +7,7 @@ operations. `formats` reads and writes file formats, `schema` interprets the fie
 
 from typing import TYPE_CHECKING
 
-from gong.packages import lazy_names, submodules_of
+from gong.packages import public_names, submodules_of
 lazy from gong.history.errors import HistoryError as HistoryError
 lazy from gong.history.event import (
     Event as Event,
@@ -37,4 +37,4 @@ lazy from gong.history.rich_values import Instance as Instance
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)
-    __all__ = [*lazy_names(globals())]  # noqa: PLE0604
+    __all__ = [*public_names(globals())]  # noqa: PLE0604

@@ -184,4 +184,4 @@ def _check_missing(
         )
 
 
-MODEL: Final = AtLeastOnceQueue()
+MODEL: Final[AtLeastOnceQueue] = AtLeastOnceQueue()

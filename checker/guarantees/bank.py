@@ -150,4 +150,4 @@ def _compare_totals(
         )
 
 
-MODEL: Final = Bank()
+MODEL: Final[Bank] = Bank()

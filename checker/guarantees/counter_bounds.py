@@ -76,4 +76,4 @@ def _check_counter(group: Sequence[Row], initial: int, tally: Tally) -> None:
             )
 
 
-MODEL: Final = CounterBounds()
+MODEL: Final[CounterBounds] = CounterBounds()

@@ -56,4 +56,4 @@ def _is_faithful(echo: Row) -> bool:
             return token(result) == sent
 
 
-MODEL: Final = Echo()
+MODEL: Final[Echo] = Echo()

@@ -226,4 +226,4 @@ class _SubsetSums:
         return sums
 
 
-MODEL: Final = EventualCounter()
+MODEL: Final[EventualCounter] = EventualCounter()

@@ -205,4 +205,4 @@ def _add_latencies(tally: Tally, latencies: Sequence[float]) -> None:
     )
 
 
-MODEL: Final = EventualSet()
+MODEL: Final[EventualSet] = EventualSet()

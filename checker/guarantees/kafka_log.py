@@ -93,4 +93,4 @@ def _only_nonmonotonic(contradiction: str, tally: Tally) -> Tally:
     )
 
 
-MODEL: Final = KafkaLog()
+MODEL: Final[KafkaLog] = KafkaLog()

@@ -14,4 +14,4 @@ class SetFull(EventualSet):
     needs_final_read = False
 
 
-MODEL: Final = SetFull()
+MODEL: Final[SetFull] = SetFull()

@@ -61,4 +61,4 @@ class UniqueIds(GuaranteeModel):
         return tally.verdict(guarantee, len(groups))
 
 
-MODEL: Final = UniqueIds()
+MODEL: Final[UniqueIds] = UniqueIds()

@@ -21,6 +21,8 @@ lazy from gong.checker.support.shrink_steps import Step
 lazy from gong.history import History, Operation
 lazy from gong.history.columns import Columns
 
+type _Executor = Executor  # a field of that type would import it
+
 
 class SweepHint(Protocol):
     """Where a sweep found no order. This is a hint, and may point at a correct part of the history."""
@@ -122,7 +124,7 @@ class Task(Struct, kw_only=True):
     search: str = "auto"
     """Which general search to use: the `engine` argument of `check`."""
     partitioned: bool = True
-    executor: Executor | None = None
+    executor: _Executor | None = None
     progress: Progress = field(default_factory=Progress)
 
     @property

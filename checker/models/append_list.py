@@ -100,4 +100,4 @@ def tokens_of(value: Value) -> State:
     return tuple(elements if _PLAIN.issuperset(map(type, elements)) else map(token, elements))
 
 
-MODEL: Final = AppendList()
+MODEL: Final[AppendList] = AppendList()

@@ -89,4 +89,4 @@ class CasRegister(Register):
         return describe_cas(action) if action.f == "cas" else super().describe(action)
 
 
-MODEL: Final = CasRegister()
+MODEL: Final[CasRegister] = CasRegister()

@@ -211,4 +211,4 @@ class SumBefore(SumAfter):
         return before
 
 
-MODEL: Final = Counter()
+MODEL: Final[Counter] = Counter()

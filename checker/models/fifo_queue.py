@@ -20,4 +20,4 @@ class FifoQueue(Collection):
     next_at = 0
 
 
-MODEL: Final = FifoQueue()
+MODEL: Final[FifoQueue] = FifoQueue()

@@ -129,4 +129,4 @@ class KeyValue(BaseModel):
         return "null (absent)" if state is None else show(state)
 
 
-MODEL: Final = KeyValue()
+MODEL: Final[KeyValue] = KeyValue()

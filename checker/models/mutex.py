@@ -81,4 +81,4 @@ class Mutex(BaseModel):
         return state if isinstance(state, str) else f"held by session {show(state[1])}"
 
 
-MODEL: Final = Mutex()
+MODEL: Final[Mutex] = Mutex()

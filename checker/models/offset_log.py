@@ -111,4 +111,4 @@ class _RunningLog(Running):
         return is_legal
 
 
-MODEL: Final = OffsetLog()
+MODEL: Final[OffsetLog] = OffsetLog()

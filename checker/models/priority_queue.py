@@ -113,4 +113,4 @@ def _without(content: tuple[Hashable, ...], item: Hashable) -> tuple[Hashable, .
     return content[:at] + content[at + 1 :]
 
 
-MODEL: Final = PriorityQueue()
+MODEL: Final[PriorityQueue] = PriorityQueue()

@@ -46,4 +46,4 @@ class Register(BaseModel):
         return super().describe(action)
 
 
-MODEL: Final = Register()
+MODEL: Final[Register] = Register()

@@ -27,4 +27,4 @@ class RevisionedKeys(VersionedStore):
         return words if action.key is None else f"{words} on key {show(action.key)}"
 
 
-MODEL: Final = RevisionedKeys()
+MODEL: Final[RevisionedKeys] = RevisionedKeys()

@@ -201,4 +201,4 @@ def _is_silent(operation: Operation) -> bool:
     return operation.outcome is Outcome.OK and (output is None or is_again)
 
 
-MODEL: Final = Set()
+MODEL: Final[Set] = Set()

@@ -20,4 +20,4 @@ class Stack(Collection):
     next_at = -1
 
 
-MODEL: Final = Stack()
+MODEL: Final[Stack] = Stack()

@@ -35,4 +35,4 @@ class SwapRegister(KeyValue):
         return KeyValue().with_initial(value_of(self.initial)) if is_built_in(self) else self
 
 
-MODEL: Final = SwapRegister()
+MODEL: Final[SwapRegister] = SwapRegister()

@@ -13,4 +13,4 @@ class VersionedKeys(VersionedStore):
     name = "versioned-kv"
 
 
-MODEL: Final = VersionedKeys()
+MODEL: Final[VersionedKeys] = VersionedKeys()

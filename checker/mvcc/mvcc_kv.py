@@ -136,4 +136,4 @@ def _future_read(row: Row, revision: int) -> MvccFinding:
     )  # fmt: skip
 
 
-MODEL: Final = MvccStore()
+MODEL: Final[MvccStore] = MvccStore()

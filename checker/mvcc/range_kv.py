@@ -224,4 +224,4 @@ def _are_rows(output: Value) -> bool:
     )
 
 
-MODEL: Final = RangeStore()
+MODEL: Final[RangeStore] = RangeStore()

@@ -25,4 +25,4 @@ class ChangeFeed(MvccStore):
         )
 
 
-MODEL: Final = ChangeFeed()
+MODEL: Final[ChangeFeed] = ChangeFeed()

@@ -30,6 +30,8 @@ lazy from gong.findings import Kind
 lazy from gong.history.files.columnar import columns_of
 lazy from gong.history.ranks import with_distinct_ranks
 
+type _Executor = Executor  # a field of that type would import it
+
 
 class HasOperations(Protocol):
     """A history, as `gong.load` returns it."""
@@ -46,7 +48,7 @@ class Options(Struct, frozen=True, kw_only=True):
     consistency: str = "linearizable"
     shrink: bool = True
     partitioned: bool = True
-    executor: Executor | None = None
+    executor: _Executor | None = None
     proposed: Sequence[int] | None = None
     assumptions: Assumptions = NO_ASSUMPTIONS
     """The declared facts. They require linearizability and a model with a `step`."""

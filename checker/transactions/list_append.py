@@ -14,4 +14,4 @@ class ListAppend(TransactionModel):
     name = LIST_APPEND
 
 
-MODEL: Final = ListAppend()
+MODEL: Final[ListAppend] = ListAppend()

@@ -31,7 +31,7 @@ class RwRegister(TransactionModel):
         return token(value)
 
 
-MODEL: Final = RwRegister()
+MODEL: Final[RwRegister] = RwRegister()
 
 
 def causal_violation(history: History, engine: str = "auto") -> Occurrences | None:

@@ -22,6 +22,8 @@ lazy from gong.history.formats.jepsen_store import RecordedTest
 lazy from gong.history.nesting import TOO_DEEP, is_too_deep
 lazy from gong.node.protocols import PROTOCOLS
 
+type _RecordedTest = RecordedTest  # a field of that type would import it
+
 _SHOWN_MAX: Final = 60
 
 
@@ -35,7 +37,7 @@ class Inference(NamedTuple):
     """The isolation level that the run records."""
     is_recorded: bool
     """Whether the run records a workload that has this model."""
-    test: RecordedTest
+    test: _RecordedTest
     command: tuple[str, ...]
     """The command that checks the history, without the model, initial value and guarantee."""
 

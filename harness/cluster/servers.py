@@ -40,6 +40,8 @@ from gong.native_parts import why_missing
 lazy from gong.harness.containers.instance import Instance
 lazy from gong.harness.containers.nodes import NodeContainers
 
+type _Instance = Instance  # a field of that type would import it
+
 STOP_TIMEOUT_S: Final = 5.0
 _LOOK_AGAIN_S: Final = 0.01
 _RUNS_OTHERS: Final = re.compile(r"(ba|da)?sh|env|setpriv|java|node|pypy.*|python.*")
@@ -134,7 +136,7 @@ class Launch:
     streams: tuple[int, ...] = ()
     """The descriptors for the standard input and output, which the launch closes."""
     shutdown: Shutdown = field(default_factory=Shutdown)
-    container: Instance | None = None
+    container: _Instance | None = None
 
 
 def container_of(system: System, node: Node) -> Instance | None:

@@ -6,11 +6,11 @@ history file. The markup is in `templates`, and the scripts and styles are in `s
 
 from typing import TYPE_CHECKING
 
-from gong.packages import lazy_names, submodules_of
+from gong.packages import public_names, submodules_of
 lazy from gong.harness.report.assembly import ReportError as ReportError
 lazy from gong.harness.report.run import write_run_report as write_run_report
 lazy from gong.harness.report.stored import write_history_report as write_history_report
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)
-    __all__ = [*lazy_names(globals())]  # noqa: PLE0604
+    __all__ = [*public_names(globals())]  # noqa: PLE0604

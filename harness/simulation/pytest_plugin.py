@@ -16,7 +16,8 @@ The histories and seeds of failed tests are saved in the folder `gong-failures`.
 
 An entry point loads this module into every pytest run where gong is installed, including runs that
 do not use gong. It therefore imports only pytest (Trio, the checker and the simulator come with the
-first fixture that needs them).
+first fixture that needs them). These imports are inside functions, because pytest looks at every name
+of a plugin, which would perform a lazy import.
 """
 
 import sys
@@ -28,21 +29,18 @@ from functools import partial
 from importlib.machinery import ModuleSpec
 from pathlib import Path
 from types import ModuleType
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary, WeakSet
 
 import pytest
-lazy from pluggy import Result
 
-lazy from gong.checker.assertion import ConsistencyError
-lazy from gong.harness.simulation.programs import Hung, Simulated, Simulation, simulate
-lazy from gong.harness.simulation.programs.trace import Trace
-lazy from gong.harness.testing.errors import NotJudged, RunFailed
-lazy from gong.harness.testing.evidence import Evidence
-lazy from gong.harness.testing.failures import Failures, shown
-lazy from gong.harness.testing.recording import SharedRecording
-lazy from gong.harness.testing.supervised import stand_in_for
-lazy from gong.harness.testing.systems import Systems
+if TYPE_CHECKING:
+    from pluggy import Result
+
+    from gong.harness.simulation.programs import Simulated, Simulation
+    from gong.harness.testing.evidence import Evidence
+    from gong.harness.testing.recording import SharedRecording
+    from gong.harness.testing.systems import Systems
 
 SEEDS: Final = 20
 
@@ -135,6 +133,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
     yield
     for index, item in enumerate(items):
         if item.get_closest_marker(_VIRTUAL_TIME):
+            from gong.harness.testing.supervised import stand_in_for  # noqa: PLC0415 - see above
+
             items[index] = stand_in_for(item)
 
 
@@ -154,6 +154,7 @@ def system(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Systems]:
     """Start a system from its adapter, as in `system(Adapter, nodes=3)`, until the test ends."""
+    from gong.harness.testing.systems import Systems  # noqa: PLC0415 - see above
 
     def end_session(signal_name: str) -> None:
         # The test may catch the KeyboardInterrupt, or Trio may wrap it in an exception group.
@@ -183,6 +184,9 @@ def simulate_seeds(request: pytest.FixtureRequest) -> SimulateSeeds:
 
 def _evidence(test: pytest.Item) -> Evidence:
     """Return what this test has recorded so far."""
+    from gong.harness.testing.evidence import Evidence  # noqa: PLC0415 - see above
+    from gong.harness.testing.failures import Failures  # noqa: PLC0415
+
     if test not in _EVIDENCE:
         folder = Path(test.config.rootpath, test.config.getini("gong_failures"))
         _EVIDENCE[test] = Evidence(test.nodeid, Failures(folder))
@@ -229,6 +233,10 @@ def _finish(evidence: Evidence, *, has_failed: bool) -> str:
 
 
 def _failure_of(evidence: Evidence, judge: Callable[[], None]) -> str | None:
+    from gong.checker.assertion import ConsistencyError  # noqa: PLC0415 - see above
+    from gong.harness.testing.errors import NotJudged, RunFailed  # noqa: PLC0415
+    from gong.harness.testing.failures import shown  # noqa: PLC0415
+
     try:
         judge()
     except ConsistencyError as error:
@@ -277,6 +285,8 @@ def pytest_terminal_summary(
     folder = Path(config.rootpath, config.getini("gong_failures"))
     if not folder.is_dir():
         return
+    from gong.harness.testing.failures import Failures  # noqa: PLC0415 - see above
+
     failures = Failures(folder)
     for report in terminalreporter.getreports("passed"):
         path = failures.of(report.nodeid)
@@ -288,6 +298,8 @@ def pytest_terminal_summary(
 
 
 def _name_reports(evidence: Evidence, error: BaseException) -> None:
+    from gong.harness.testing.failures import shown  # noqa: PLC0415 - see above
+
     for report in evidence.explain(error):
         named = f"report: {shown(report)}"
         if named not in str(error):
@@ -333,6 +345,8 @@ class SimulateSeeds:
         seed: int,
         named: dict[str, Any],
     ) -> Simulated[Any]:
+        from gong.harness.simulation.programs import Hung, simulate  # noqa: PLC0415 - see above
+
         try:
             simulated = simulate(main, seed=seed, **named)
         except (Exception, Hung) as error:
@@ -350,6 +364,9 @@ def _last_events(
     main: Callable[[Simulation], Awaitable[Any]], seed: int, named: dict[str, Any]
 ) -> str:
     """Run the seed again with tracing, and format the last events."""
+    from gong.harness.simulation.programs import Hung, simulate  # noqa: PLC0415 - see above
+    from gong.harness.simulation.programs.trace import Trace  # noqa: PLC0415
+
     trace = named["trace"] = Trace(is_kept=True)
     try:
         simulate(main, seed=seed, **named)

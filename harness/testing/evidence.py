@@ -40,6 +40,8 @@ from gong.history import History, HistoryError, load
 lazy from gong.harness.run.launch import FinishedRun
 lazy from gong.harness.testing.verdict import ManualRun
 
+type _ManualRun = ManualRun  # a field of that type would import it
+
 LOOK_AGAIN: Final = Budget(time_limit_s=10)
 """The limit for incidental checks: of a test that failed for another reason, or of a history saved
 by an earlier run."""
@@ -58,7 +60,7 @@ class Evidence:
     """The recording of each system."""
     logs: list[Path] = field(default_factory=list)
     """The directories that hold server logs."""
-    runs: list[ManualRun] = field(default_factory=list)
+    runs: list[_ManualRun] = field(default_factory=list)
     _verdicts: dict[int, Verdict] = field(default_factory=dict)
     """The verdict of each recording that has been checked, by its `id`."""
     seeds_failed: list[int] = field(default_factory=list)

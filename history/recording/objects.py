@@ -43,7 +43,6 @@ from gong.history.recording.unseen import UnseenChanges
 from gong.history.typed_values import name_of_class
 from gong.methods import is_marked_read_only, methods_for, operations_of
 from gong.outside_state import OutsideState, first_seen
-lazy from gong.harness.report.history_page import write_report
 
 _BLOCKS: Final = {
     "__enter__": "acquire",
@@ -211,6 +210,9 @@ class Recording[T]:
 
     def report(self, path: str | os.PathLike[str], model: str | Named | type | None = None) -> None:
         """Write an HTML report. If a model or its name is given, the report includes a verdict."""
+        # This is the one import from a higher layer, and the import rules name it.
+        from gong.harness.report.history_page import write_report  # noqa: PLC0415
+
         write_report(Path(path), self.history, cast("Any", model))
 
     def _proxy(self, target: T, methods: Mapping[str, str | Call]) -> Any:  # noqa: ANN401 - looks like T

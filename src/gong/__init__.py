@@ -9,7 +9,7 @@ subpackages have more: `gong.checker`, `gong.history`, `gong.clients`, `gong.har
 
 from typing import TYPE_CHECKING
 
-from gong.packages import lazy_names, submodules_of
+from gong.packages import public_names, submodules_of
 lazy from gong.checker import (
     ILLEGAL as ILLEGAL,
     UNKNOWN as UNKNOWN,
@@ -107,4 +107,4 @@ lazy from gong.node.replicated import open_replicated as open_replicated
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)
-    __all__ = [*lazy_names(globals())]  # noqa: PLE0604
+    __all__ = [*public_names(globals())]  # noqa: PLE0604

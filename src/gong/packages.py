@@ -2,13 +2,17 @@
 
 from collections.abc import Callable, Mapping
 from importlib import import_module
-from types import LazyImportType, ModuleType
+from types import ModuleType
+from typing import Final
 lazy from importlib.util import find_spec
 
+_TOOLS: Final = ("TYPE_CHECKING", "public_names", "submodules_of")
 
-def lazy_names(namespace: Mapping[str, object]) -> list[str]:
-    """Return the names that a package imports lazily, for its `__all__`."""
-    return [name for name, value in namespace.items() if type(value) is LazyImportType]
+
+def public_names(namespace: Mapping[str, object]) -> list[str]:
+    """Return the names that a package has imported for its users, for its `__all__`."""
+    names = (name for name, value in namespace.items() if type(value) is not ModuleType)
+    return [name for name in names if not name.startswith("_") and name not in _TOOLS]
 
 
 def submodules_of(package: str) -> Callable[[str], ModuleType]:

@@ -40,6 +40,10 @@ lazy from gong.checker.models.locality import has_source
 lazy from gong.checker.models.source.projection import Projection
 lazy from gong.history import Operation
 
+type _Solo = Solo  # a field of that type would import it
+
+type _Searches = Searches  # a field of that type would import it
+
 _NEARBY_WORK: Final = 2_000
 _NEARBY_WORK_MAX: Final = 5_000_000
 """The excerpts around the suspect are searched alone for this much work per earlier response, and at most that."""
@@ -64,15 +68,15 @@ class _Alone(NamedTuple):
     """A search that runs alone, and stops by itself when it slows down."""
 
     suits: _Form
-    run: Callable[[Solo], Result | None]
+    run: Callable[[_Solo], Result | None]
 
 
 class _InTurns(NamedTuple):
     """Searches that take turns with the others."""
 
     suits: _Form
-    searches: Callable[[Searches], Sequence[Search]]
-    share: float | Callable[[Searches], float] = 1
+    searches: Callable[[_Searches], Sequence[Search]]
+    share: float | Callable[[_Searches], float] = 1
     waits: int = 0
     """The number of turns that each of the others has first."""
 

@@ -1,6 +1,5 @@
 """The plan is complete and documented, and the pipeline runs each stage once and in order."""
 
-import inspect
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -27,7 +26,7 @@ from gong.history import Operation
 from tests.support.paths import ROOT
 from tests.support.strategies import operation
 
-KEY_ENGINES = re.findall(r'case "(.+)":\s[^"]+? as create', inspect.getsource(lazy_engines))
+KEY_ENGINES = [*lazy_engines._KEY_ENGINES]
 ENGINES_PAGE = ROOT / "docs" / "internals" / "engines.md"
 REGISTER = find_model("register")
 

@@ -14,7 +14,7 @@ from gong.checker.linearizability.shrink import explaining
 from gong.checker.models.source import tracing
 from gong.checker.stages import confirmation, doubts, explanation
 from gong.checker.support import progress
-from gong.harness.cli import check_progress, file_check, outputs
+from gong.harness.cli import check as check_command, check_progress, file_check
 from tests.support.checker.turns import hold_back_exhaustive_search
 from tests.support.command_line import caller
 from tests.support.strategies import operation
@@ -135,7 +135,7 @@ def test_ctrl_c_keeps_the_verdict_of_one_file_and_skips_the_others(capsys, monke
 
 
 def test_ctrl_c_while_a_page_is_written_keeps_the_status(capsys, monkeypatch, stale):
-    before(monkeypatch, outputs, "write_files", press_ctrl_c)
+    before(monkeypatch, check_command, "write_files", press_ctrl_c)
     page = stale.with_suffix(".html")
     result = caller(capsys)("check", stale, "--model", "register", "--html", page)
     assert result.code == 1

@@ -27,8 +27,8 @@ OF_KNOWN_FAILURES = [
     "gong.checker.known.rest_of_history.misses_writes",
 ]
 OF_COMMAND = [
-    "gong.harness.cli.review.review",
-    "gong.checker.follow_up.other_keys.with_violated_keys",
+    "gong.harness.cli.file_check.review",
+    "gong.harness.cli.file_check.with_violated_keys",
     "gong.harness.timeline.fault_context.with_damage",
     "gong.harness.timeline.fault_context.faults_in_words",
     "gong.harness.cli.file_check.caveats_of",

@@ -16,7 +16,7 @@ def applied(monkeypatch):
     def huge_pages(*, for_python, for_malloc):
         names.extend(["huge-pages"] * for_python + ["malloc"] * for_malloc)
 
-    monkeypatch.setattr("gong.node.tuning.huge_pages.ask_for_huge_pages", huge_pages)
+    monkeypatch.setattr("gong.node.tuning.ask_for_huge_pages", huge_pages)
     monkeypatch.setattr(
         "gong.node.tuning.time_slice.ask_for_short_slices", lambda: names.append("time-slice")
     )
