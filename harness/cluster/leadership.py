@@ -27,6 +27,8 @@ class Leadership:
     """The shards that they lead, if the system has several."""
     details: Mapping[str, object] = field(default_factory=dict)
     """The fields that describe this leadership in annotations."""
+    has_successors: Callable[[], bool]
+    """Returns whether gong has seen other nodes take over."""
     wait_successors: Callable[[], Awaitable[None]]
     """Waits until other nodes have taken over. The caller sets the deadline."""
 

@@ -603,7 +603,9 @@ class SystemCluster(Supervisor):
             await wait_leaders(self, lambda _: has_successors(), pause_s=_PAUSE_S)
 
         shards = known.shards_of(nodes) if len(known.shards) > 1 else ()
-        return Leadership(shards=shards, wait_successors=wait_successors)
+        return Leadership(
+            shards=shards, has_successors=has_successors, wait_successors=wait_successors
+        )
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
         try:

@@ -255,6 +255,8 @@ class ActiveFault:
     """The nodes that it hit, or none if it affects the whole cluster."""
     began: trio.Event = field(default_factory=trio.Event)
     """Set when the start of the fault has been recorded."""
+    is_injected: trio.Event = field(default_factory=trio.Event)
+    """Set when the fault's `inject` has returned. That of `kill-leader` waits for an election."""
     keeps_down: bool = False
     """Whether the nodes are dead until the fault ends."""
     restarted: set[int] = field(default_factory=set)

@@ -149,6 +149,9 @@ class PlannedFault(Step, frozen=True, kw_only=True, omit_defaults=False):
     length_s: Seconds
     awaits_failover: bool = False
     """Whether the fault is lengthened if the system does not fail over in time."""
+    awaits_service: bool | UnsetType = UNSET
+    """Whether the fault goes on until a write is served, if by its end a leader that it has hit has a
+    successor. A replay waits in the same way."""
     wait_s: Annotated[float, Meta(gt=0)] | UnsetType = UNSET
     """How long the fault may wait for its moment, if other kinds of fault need the time too."""
     awaits_recovery: bool | UnsetType = UNSET

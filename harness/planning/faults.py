@@ -16,11 +16,11 @@ from gong.harness.errors import InputError
 from gong.harness.faults import fault, selection
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.plan import Plan
+from gong.harness.faults.plan import Plan, PlannedFault
 from gong.harness.faults.selection import ALL, SWARM
 from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.faults.traits import why_not as why_not_kind
-from gong.harness.faults.when import standing_plan, with_moments, with_parsed
+from gong.harness.faults.when import When, standing_plan, with_moments, with_parsed
 from gong.harness.planning.episodes.plans import Planner, Settings
 from gong.harness.planning.episodes.replicas import make_plan
 from gong.harness.planning.memory import FAULT, Memory
@@ -187,7 +187,17 @@ def plan_for(
     timed = with_moments(planner(kinds, settings, registry), registry)
     if _has_trials(options, [registry[name] for name in kinds]):
         timed = tuple(structs.replace(each, trial="repeated") for each in timed)
+    elif not options.vary and options.nodes > 1:
+        timed = tuple(_awaiting_service(each, registry[each.kind]) for each in timed)
     return (*standing, *timed)
+
+
+def _awaiting_service(planned: PlannedFault, kind: fault.Kind) -> PlannedFault:
+    """Let a fault that may replace a leader measure the failover, unless the test gives its length."""
+    has_own_length = isinstance(kind, When) and kind.length_s is not None
+    if has_own_length or kind.is_momentary or not kind.is_confined:
+        return planned
+    return structs.replace(planned, awaits_service=True)
 
 
 def _has_trials(options: RunOptions, kinds: Sequence[fault.Kind]) -> bool:

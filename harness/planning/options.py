@@ -152,7 +152,8 @@ class Options:
         None,
         FAULTS,
         "Start a fault every S seconds, and end it after half of that time. A killed node "
-        "restarts after half a second.",
+        "restarts after half a second. If a new leader has taken over, the fault lasts until it "
+        "serves, and the next fault may start later.",
         shown_default="lengths vary around the system's failover time",
     )
     start_time: str | None = option(
@@ -371,7 +372,7 @@ class RunOptions(Options):
     extends_load: bool = False
     """Whether the user has set no time limit, so that the load goes on for each shard's failover."""
     awaits_failovers: bool = False
-    """Whether the user has set no interval, so that even a short fault may wait for its failover."""
+    """Whether the user has set no interval, so that the faults on the leader may be trials."""
     workload_file: str | None = None
     """The FILE.py:NAME of the workload, if `--workload` gave one."""
     fault_files: tuple[str, ...] = ()

@@ -89,10 +89,13 @@ class Replicas:
             if len(self._observer.shards) > 1:
                 details["shards"] = [number for number, _ in bereft]
 
+        def has_successors() -> bool:
+            shards = self._observer.shards
+            return all(shards[n].leader is not None and shards[n].ballot > b for n, b in bereft)
+
         async def wait_successors() -> None:
             if self._cluster.config.rules.has_leader:
-                for number, before in bereft:
-                    await self._observer.wait_leader(above=before, shard=number)
+                await self._observer.wait(has_successors)
             if len(dying) == len(self.nodes):
                 await self._observer.wait(self._observer.all_led)
 
@@ -101,5 +104,6 @@ class Replicas:
             ballot=ballot,
             shards=[str(number) for number, _ in bereft] if has_several else (),
             details=details,
+            has_successors=has_successors,
             wait_successors=wait_successors,
         )

@@ -281,6 +281,9 @@ SAMPLES = {
     "local_proofs": local_proofs,
     "observations": observations,
     "storm": partial(observations, load="--rate=10 --time-limit=15 --faults=storm"),
+    "timetable": partial(
+        observations, load="--rate=15 --time-limit=6 --faults=kill-leader --fault-interval=3"
+    ),
     "cluster_backup": partial(cluster, protocol="multipaxos", has_snapshots=False, has_backup=True),
     **{each.__name__: each for each in (run, transactions, suite, search, shrunk, containers)},
     **{

@@ -76,6 +76,7 @@ class Injection:
             async with trio.open_nursery() as holding:
                 holding.start_soon(hold)
                 await self._executor.perform_entry(self._step)
+                self.state.is_injected.set()
                 task_status.started()
                 if not self.state.began.is_set():
                     holding.cancel_scope.cancel()

@@ -28,9 +28,10 @@ TRIAL_BOUND_S: Final = 60.0
 RECOVERY_S: Final = 0.5
 """After the first write, reads have to recover too, and those of an old leader may now be stale."""
 _LONG_S: Final = 2.5
-"""Shorter faults are meant to end during the election, so only a promise prolongs them."""
+"""Shorter faults are meant to end during the election, so only a promise prolongs them before
+there is a new leader."""
 _BRIEF_S: Final = 0.5
-"""Shorter faults are never prolonged, so that quick restarts are still tested."""
+"""Not even a promise prolongs shorter faults, so that quick restarts are still tested."""
 _PROBE_GAP_S: Final = 0.05
 _PROBES_MAX: Final = 100
 """The number of writes that a failover adds to a slow load. A user's load may be finite."""
@@ -84,7 +85,8 @@ class ProgressWait:
     ) -> None:
         """Wait for `as_planned`, and then for the fault's failover, or else for the next write.
 
-        Outside a trial, only a long fault is prolonged, and only if it is alone and hits a minority.
+        Outside a trial, a fault is prolonged only if it is alone and hits a minority. It must also
+        be long, or have led to a new leader.
         """
         assert target.planned is not None
         began, kind = trio.current_time(), target.planned.kind
@@ -105,6 +107,8 @@ class ProgressWait:
             await as_planned()
             if not (is_trial and is_followed):
                 await self._prolong(target, fault, began, has_spare_time)
+                if target.planned.awaits_service and fault in self._failovers:
+                    await self._await_service(target, fault, began, has_spare_time)
             else:
                 await self._wait(
                     target, fault, began + bound_s, lambda: fault not in self._failovers
@@ -127,6 +131,22 @@ class ProgressWait:
             return fault not in self._failovers if is_pending else self._writes() != writes
 
         with trio.move_on_at(inf if has_overtime else target.end):
+            await self._wait(target, fault, began + target.failover_bound_s, is_over)
+
+    async def _await_service(
+        self, target: Target, fault: ActiveFault, began: float, has_spare_time: Callable[[], bool]
+    ) -> None:
+        """If the leader has a successor when the fault would end, wait until that one has served."""
+        assert fault.leadership is not None
+        await fault.is_injected.wait()
+        has_successors = fault.leadership.has_successors()
+        if not (has_successors and self._writes() and self._may_hold(target, fault)):
+            return
+
+        def is_over() -> bool:
+            return fault not in self._failovers or target.active != [fault] or not has_spare_time()
+
+        with trio.move_on_at(inf if self.extends_load else target.end):
             await self._wait(target, fault, began + target.failover_bound_s, is_over)
 
     async def _wait(

@@ -2,7 +2,8 @@
 
 Faults overlap exactly where the plan says so. If a fault ends late, for example because a node
 restarts slowly, the next one waits for it. If a fault starts late, those that it overlaps stay in
-place until it has started. A fault's length counts from its actual start.
+place until it has started. A fault's length counts from its actual start. A schedule that is behind
+catches up, except after a failover that it has measured: the next ones need their time too.
 
 No fault starts after the time limit, and a fault that is in place then is healed. If delays would
 push a required kind past the limit, the faults before it are shortened. The `trials` of a plan
@@ -127,6 +128,10 @@ class Schedule:
         )
         self._origin = 0.0
         """The moment from which planned times count. It is later while the schedule is behind."""
+        self._delay_s = 0.0
+        """How much later than planned the faults are due, because of the failovers so far."""
+        self._has_failed_over = False
+        """Whether the latest fault has waited for a new leader to serve."""
         self._next = 0
         """The index of the first fault that has been neither injected nor left out."""
         self._length_max_s = _LENGTH_MAX_S
@@ -278,7 +283,9 @@ class Schedule:
             return trio.current_time() < latest
         # A schedule that is behind catches up by shortening the gaps, but not to nothing.
         gap_s = fault.start_s - max((each.end_s for each in self._plan[:index]), default=0)
-        due = max(began + fault.start_s, now + min(gap_s, _GAP_MIN_S))
+        due = max(began + self._delay_s + fault.start_s, now + min(gap_s, _GAP_MIN_S))
+        if downtime is None and self._has_failed_over:
+            self._delay_s = due - began - fault.start_s
         if downtime is not None:
             await downtime.wait_recovered()
             due = max(due, trio.current_time() + min(gap_s, _GAP_MIN_S), downtime.rested_at)
@@ -400,6 +407,8 @@ class Schedule:
             elif self._progress and not self._is_background(index):
                 has_time = self._has_spare_time
                 await self._progress.hold(target, active, as_planned, has_spare_time=has_time)
+                lost = self._plan[index].awaits_service and active.leadership
+                self._has_failed_over = bool(lost and lost.has_successors())
             else:
                 await as_planned()
 

@@ -63,7 +63,11 @@ class Cluster:
         return node == 2
 
     def leadership(self, *_):
-        return Leadership(wait_successors=partial(trio.sleep, self._failover_s))
+        elected = trio.current_time() + self._failover_s
+        return Leadership(
+            has_successors=lambda: trio.current_time() >= elected,
+            wait_successors=partial(trio.sleep, self._failover_s),
+        )
 
     async def settle(self):
         pass

@@ -189,14 +189,6 @@ def test_a_search_without_an_election_after_a_named_kill_is_undecided(run):
     assert "gong saw no new leader" in result.reason
 
 
-def test_rapid_kills_restart_the_old_leader_as_soon_as_it_has_a_successor(run):
-    truth = RoutedTruth(replicas=ONE, election_s=1, warm_up_s=1)
-    result = run(truth, "kill-leader", fault_interval_s=4, time_limit_s=12)
-    assert [each.outcome for each in result.failovers] == [*["not measured"] * 3, "served"]
-    assert [int(each.start_s) // 2 for each in result.failovers[:3]] == [1, 3, 5]
-    assert result.outcome == "passed"
-
-
 def test_only_a_run_without_a_time_limit_is_extended():
     options = prepare({"faults": ("kill-leader",)}).options
     assert options.extends_load
@@ -205,10 +197,8 @@ def test_only_a_run_without_a_time_limit_is_extended():
     assert not prepare({"faults": ("kill-leader",), "time_limit_s": 20}).options.extends_load
 
 
-@pytest.mark.parametrize(
-    ("given", "outcome"), [({}, "served"), ({"fault_interval_s": 5}, "not measured")]
-)
-def test_within_a_time_limit_only_the_users_own_interval_cuts_a_failover_short(run, given, outcome):
+@pytest.mark.parametrize("given", [{}, {"fault_interval_s": 5}])
+def test_within_a_time_limit_no_interval_cuts_a_failover_short(run, given):
     options = prepare({"faults": ("kill-leader",), "time_limit_s": 12} | given).options
     result = run(
         RoutedTruth(replicas=TWO, election_s=1, warm_up_s=1),
@@ -218,7 +208,7 @@ def test_within_a_time_limit_only_the_users_own_interval_cuts_a_failover_short(r
         extends_load=options.extends_load,
         awaits_failovers=options.awaits_failovers,
     )
-    assert [each.outcome for each in result.failovers[:2]] == [outcome, outcome]
+    assert [each.outcome for each in result.failovers[:2]] == ["served", "served"]
     assert result.seconds < 13
 
 
