@@ -13,17 +13,8 @@ from math import inf
 from typing import Final
 
 import click
-import trio
+lazy import trio
 
-from gong.clients.admin import compare_replicas
-from gong.clients.admin.cluster_status import View, all_to_json, all_to_lines, diagnose, look
-from gong.clients.admin.discovery import (
-    Contact,
-    Found,
-    request_change,
-    shard_at,
-    status_of,
-)
 from gong.clients.commands.backup import backup, describe, rescue, restore
 from gong.clients.commands.cluster_options import (
     address_of,
@@ -33,12 +24,21 @@ from gong.clients.commands.cluster_options import (
 )
 from gong.clients.commands.health import health
 from gong.clients.commands.relocate import check_placement, relocate
-from gong.clients.connection import CannotConnect
-from gong.command_line import ExitCode
-from gong.input_errors import InputError
-from gong.node.protocols import PROTOCOLS
-from gong.node.types import Address, ReplicaId, ReplicaInfo
-from gong.node.wire.messages import LEADS_NOT, AddRequest, RemoveRequest, StatusReply
+lazy from gong.clients.admin import compare_replicas
+lazy from gong.clients.admin.cluster_status import View, all_to_json, all_to_lines, diagnose, look
+lazy from gong.clients.admin.discovery import (
+    Contact,
+    Found,
+    request_change,
+    shard_at,
+    status_of,
+)
+lazy from gong.clients.connection import CannotConnect
+lazy from gong.command_line import ExitCode
+lazy from gong.input_errors import InputError
+lazy from gong.node.protocols import PROTOCOLS
+lazy from gong.node.types import Address, ReplicaId, ReplicaInfo
+lazy from gong.node.wire.messages import LEADS_NOT, AddRequest, RemoveRequest, StatusReply
 
 _POLL_INTERVAL_S: Final = 0.1
 _PROGRESS_INTERVAL_S: Final = 2.0

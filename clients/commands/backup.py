@@ -12,23 +12,23 @@ from pathlib import Path
 from typing import Final
 
 import click
-import trio
+lazy import trio
 
-from gong.clients.admin.cluster_status import check_is_lost, diagnose, with_cause
-from gong.clients.admin.discovery import Contact, Found
-from gong.clients.admin.restore import NotRestored, check_is_new, holds, put_all
-from gong.clients.admin.shard_copy import copying
 from gong.clients.commands.cluster_options import admin_options, options_of, shared_option
-from gong.clients.connection import CannotConnect
-from gong.command_line import ExitCode
-from gong.input_errors import InputError, as_input_error
-from gong.node.backup_file import Description, Writer, check
-from gong.node.config import load_config
-from gong.node.errors import ConfigError, NodeError
-from gong.node.object_backup import ObjectBackup, snapshot_of, write_object
-from gong.node.protocols.registry import OBJECT_PROTOCOL
-from gong.node.rescue import object_on_disk, state_on_disk
-from gong.node.types import Address, ReplicaId
+lazy from gong.clients.admin.cluster_status import check_is_lost, diagnose, with_cause
+lazy from gong.clients.admin.discovery import Contact, Found
+lazy from gong.clients.admin.restore import NotRestored, check_is_new, holds, put_all
+lazy from gong.clients.admin.shard_copy import copying
+lazy from gong.clients.connection import CannotConnect
+lazy from gong.command_line import ExitCode
+lazy from gong.input_errors import InputError, as_input_error
+lazy from gong.node.backup_file import Description, Writer, check
+lazy from gong.node.config import load_config
+lazy from gong.node.errors import ConfigError, NodeError
+lazy from gong.node.object_backup import ObjectBackup, snapshot_of, write_object
+lazy from gong.node.protocols.registry import OBJECT_PROTOCOL
+lazy from gong.node.rescue import object_on_disk, state_on_disk
+lazy from gong.node.types import Address, ReplicaId
 
 _RETRY_S: Final = 0.2
 _FILE: Final = click.argument("file", type=click.Path(path_type=Path, dir_okay=False))

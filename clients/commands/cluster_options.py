@@ -10,14 +10,14 @@ from typing import Any, Final
 
 import click
 
-from gong.clients.admin.discovery import ANSWER_TIMEOUT_S, Contact
-from gong.clients.trust import speaking_tls
-from gong.command_line import SECONDS
-from gong.input_errors import InputError, as_input_error
-from gong.node import local_cluster
-from gong.node.config import load_config
-from gong.node.errors import ConfigError
-from gong.node.types import Address
+lazy from gong.clients.admin.discovery import ANSWER_TIMEOUT_S, Contact
+lazy from gong.clients.trust import speaking_tls
+lazy from gong.command_line import SECONDS
+lazy from gong.input_errors import InputError, as_input_error
+lazy from gong.node import local_cluster
+lazy from gong.node.config import load_config
+lazy from gong.node.errors import ConfigError
+lazy from gong.node.types import Address
 
 ENDPOINTS_VARIABLE: Final = "GONG_ENDPOINTS"
 TLS_VARIABLE: Final = "GONG_TLS"

@@ -3,11 +3,11 @@
 from functools import partial
 
 import click
-import trio
+lazy import trio
 
-from gong.clients.admin.health import check_health
 from gong.clients.commands.cluster_options import admin_options, options_of
-from gong.command_line import ExitCode
+lazy from gong.clients.admin.health import check_health
+lazy from gong.command_line import ExitCode
 
 
 @click.command("health", epilog="Example: gong admin health --endpoints 127.0.0.1:7412 --timeout 5")

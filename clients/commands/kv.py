@@ -7,21 +7,21 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 import click
-import trio
+lazy import trio
 
-from gong.clients import ClientError, Indeterminate, KvClient, open_client
-from gong.clients.admin.cluster_status import diagnose, with_cause
-from gong.clients.admin.discovery import Contact, client_of
-from gong.clients.commands.cluster_options import (
+from gong.command_line import ExitCode
+lazy from gong.clients import ClientError, Indeterminate, KvClient, open_client
+lazy from gong.clients.admin.cluster_status import diagnose, with_cause
+lazy from gong.clients.admin.discovery import Contact, client_of
+lazy from gong.clients.commands.cluster_options import (
     cluster_options,
     options_of,
     shared_option,
 )
-from gong.clients.connection import CannotConnect
-from gong.command_line import ExitCode
-from gong.input_errors import InputError
-from gong.node.wire.kv import PAGE_KEYS_MAX
-from gong.node.wire.messages import COMMAND_BYTES_MAX
+lazy from gong.clients.connection import CannotConnect
+lazy from gong.input_errors import InputError
+lazy from gong.node.wire.kv import PAGE_KEYS_MAX
+lazy from gong.node.wire.messages import COMMAND_BYTES_MAX
 
 _EXIT_CODES: Final = {"ok": ExitCode.VALID, "unknown": ExitCode.UNDECIDED}
 """Exit codes by outcome. The outcomes `absent`, `mismatch` and `failed` exit with 1."""

@@ -4,14 +4,14 @@ from dataclasses import asdict, dataclass, field
 from typing import Any, Final
 
 import click
-import trio
+lazy import trio
 
-from gong.clients.admin.discovery import Found
-from gong.clients.admin.misplaced import Misplaced, Preference, open_shards
 from gong.clients.commands.cluster_options import admin_options, options_of
-from gong.clients.connection import CannotConnect
-from gong.clients.errors import ClientError
-from gong.command_line import ExitCode
+lazy from gong.clients.admin.discovery import Found
+lazy from gong.clients.admin.misplaced import Misplaced, Preference, open_shards
+lazy from gong.clients.connection import CannotConnect
+lazy from gong.clients.errors import ClientError
+lazy from gong.command_line import ExitCode
 
 _SHOWN_MAX: Final = 10
 

@@ -6,8 +6,9 @@ adapters may import too.
 
 from typing import TYPE_CHECKING
 
-from gong.harness.cluster.in_image import ContainerImage
-from gong.harness.cluster.interface import (
+from gong.packages import submodules_of
+lazy from gong.harness.cluster.in_image import ContainerImage
+lazy from gong.harness.cluster.interface import (
     DEFECTS,
     Node,
     NotExecuted,
@@ -16,10 +17,9 @@ from gong.harness.cluster.interface import (
     Term,
     search_path,
 )
-from gong.harness.cluster.session import DualMethod
-from gong.harness.errors import StartError
-from gong.history.recording.stamps import set_stamp
-from gong.packages import submodules_of
+lazy from gong.harness.cluster.session import DualMethod
+lazy from gong.harness.errors import StartError
+lazy from gong.history.recording.stamps import set_stamp
 
 if not TYPE_CHECKING:
     __getattr__ = submodules_of(__name__)

@@ -14,9 +14,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Final, cast
 
-from gong.checker.support.spelling import suggestion
-from gong.checker.support.user_code import module_from_file
-from gong.harness.adapters import System
+lazy from gong.checker.support.spelling import suggestion
+lazy from gong.checker.support.user_code import module_from_file
+lazy from gong.harness.adapters import System
 lazy from gong.harness.maelstrom.protocol import adapter as nodes
 lazy from gong.harness.store.adapter import OwnStore
 

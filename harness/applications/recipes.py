@@ -6,8 +6,8 @@ from typing import Final
 
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.roles import CLIENTS_ROLE
+from gong.harness.faults.choices import ALL
 from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.faults.selection import ALL
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.episodes import schedules
 from gong.harness.planning.groups import is_basic, is_crash, stops_a_node

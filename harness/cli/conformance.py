@@ -11,8 +11,8 @@ from typing import Any, Final
 
 import click
 import msgspec
-import trio
 from click.core import ParameterSource
+lazy import trio
 
 lazy from gong.harness.adapters.catalogue import MAELSTROM_TEST
 lazy from gong.harness.cli import ExitCode, InputError

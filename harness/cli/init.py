@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import click
-import trio
+lazy import trio
 
 from gong.harness.first_test.requests import CLIENTS, Requests
 lazy from gong.harness.cli import ExitCode, InputError

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 lazy from gong.harness.adapters.catalogue import CLIENTS_PER_NODE
 lazy from gong.harness.errors import InputError
-lazy from gong.harness.faults.selection import ALL, SWARM
+lazy from gong.harness.faults.choices import ALL, SWARM
 lazy from gong.harness.maelstrom.episodes import FAULTS, kinds_of
 lazy from gong.harness.maelstrom.options import as_options, check_names, levels
 lazy from gong.harness.maelstrom.protocol.adapter import Program

@@ -10,9 +10,8 @@ from typing import Any, Final
 
 import click
 import msgspec
-import trio
+lazy import trio
 
-from gong.harness.workers.local import reusing_workers, runs_being_checked
 lazy from gong.harness.cli import ARGUMENTS
 lazy from gong.harness.cli.common_options import is_verbose, jobs_option
 lazy from gong.harness.cli.numbers import SECONDS
@@ -35,6 +34,7 @@ lazy from gong.harness.search.retries import Retry
 lazy from gong.harness.search.running import Search
 lazy from gong.harness.search.stored import read_failures
 lazy from gong.harness.search.tally import Tally
+lazy from gong.harness.workers.local import reusing_workers, runs_being_checked
 lazy from gong.harness.workers.on_cluster import names_in, portable_job
 lazy from gong.harness.workers.placement import place_runs
 
@@ -114,11 +114,15 @@ def keep_if_asked(context: click.Context, replay: Path | None) -> None:
         echo(f"gong has stored the failure as {keep_failure(replay, folder)}", err=True)
 
 
-@reusing_workers()
 def perform_search(
     context: click.Context, given: Mapping[str, Any], replay: Path | None = None
 ) -> ExitCode:
     """Search with these options of a run, or with the steps of `replay`, and print the result."""
+    with reusing_workers():
+        return _search(context, given, replay)
+
+
+def _search(context: click.Context, given: Mapping[str, Any], replay: Path | None) -> ExitCode:
     params, checked = context.params, None
     meter = CpuMeter(has_remote_runs=params["scheduler"] is not None)
     options = {name: value for name, value in given.items() if value is not None}

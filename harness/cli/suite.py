@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import click
 import msgspec
-import trio
+lazy import trio
 
 from gong.harness.cli.common_options import OneSpelling, out_option
 from gong.harness.cli.numbers import SECONDS

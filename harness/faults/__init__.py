@@ -10,14 +10,14 @@
 the built-in ones, and `selection`, `aimed` and `when` interpret the names in `--faults`.
 """
 
-from gong.harness.cluster.network.interface import Ability
-from gong.harness.cluster.processes import ChangeRefused
-from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.fault import Fault, Need, Placement, Role, Strategy
-from gong.harness.faults.interface import FaultStats, Kill, Target
-from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.moments.watch import Choice
-from gong.harness.faults.plan import Moment, Step
+lazy from gong.harness.cluster.network.interface import Ability
+lazy from gong.harness.cluster.processes import ChangeRefused
+lazy from gong.harness.faults.control import ClusterControl
+lazy from gong.harness.faults.fault import Fault, Need, Placement, Role, Strategy
+lazy from gong.harness.faults.interface import FaultStats, Kill, Target
+lazy from gong.harness.faults.kinds import KINDS
+lazy from gong.harness.faults.moments.watch import Choice
+lazy from gong.harness.faults.plan import Moment, Step
 
 __all__ = [
     "KINDS",

@@ -6,6 +6,7 @@ from typing import Final, get_args
 from gong.checker.support.spelling import closest
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
+from gong.harness.faults.choices import ALL, SWARM
 from gong.harness.faults.exclusions import DISK_ERRORS
 from gong.harness.faults.fault import Fault, Kind, Need, Role, Strategy, instance_of, variant
 from gong.harness.faults.interface import FaultStats
@@ -17,8 +18,6 @@ from gong.harness.faults.traits import Family, Lacks, Placement, why_not
 from gong.harness.faults.when import When, checked_pattern, is_standing
 from gong.harness.streams import stream
 
-ALL: Final = "all"
-SWARM: Final = "swarm"
 _NOT_DRAWN: Final = "the swarm did not draw it; use another --seed, or name the fault"
 NO_TIME: Final = Obstacle("no time was left in the run for all kinds of fault", needs_time=True)
 _NO_SUCCESS: Final = "no operation succeeded, and faults start only after the first success"

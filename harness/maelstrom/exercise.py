@@ -17,10 +17,10 @@ from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.log_findings import scan_logs
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.choices import SWARM
 from gong.harness.faults.fault import Kind, Need
 from gong.harness.faults.obstacle import advised
 from gong.harness.faults.plan import Plan
-from gong.harness.faults.selection import SWARM
 from gong.harness.faults.when import standing_plan
 from gong.harness.files.message_journal import JOURNAL, Journal, Traffic
 from gong.harness.files.watching import watching_files

@@ -14,10 +14,10 @@ from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import Kind
 from gong.harness.errors import InputError
 from gong.harness.faults import fault, selection
+from gong.harness.faults.choices import ALL, SWARM
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan, PlannedFault
-from gong.harness.faults.selection import ALL, SWARM
 from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import When, standing_plan, with_moments, with_parsed

@@ -16,8 +16,8 @@ import msgspec
 
 from gong.harness.adapters.catalogue import MAELSTROM_TEST, OWN
 from gong.harness.errors import InputError
+from gong.harness.faults.choices import ALL, SWARM
 from gong.harness.faults.coverage.handover import Handover
-from gong.harness.faults.selection import ALL, SWARM
 
 BUSY_KEYS: Final = 10
 FaultOrder = Literal[

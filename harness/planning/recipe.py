@@ -4,8 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
+from gong.harness.faults.choices import SWARM
 from gong.harness.faults.fault import Kind
-from gong.harness.faults.selection import SWARM
 from gong.harness.planning.draft import Draft, Step
 from gong.harness.planning.episodes.plans import Planner
 from gong.harness.planning.memory import recipe_of

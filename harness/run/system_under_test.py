@@ -14,11 +14,11 @@ from random import Random
 from typing import Any, ClassVar, Protocol
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
+from gong.harness.faults.choices import SWARM
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster, FaultStats
 from gong.harness.faults.plan import Plan
-from gong.harness.faults.selection import SWARM
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.secret_values import Secrets, Variable, secrets_among
 from gong.harness.planning.declarations import Declared

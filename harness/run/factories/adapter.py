@@ -22,9 +22,9 @@ from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.cluster.sole_writer import SoleWriter
 from gong.harness.errors import InputError, StartError, as_input_error
+from gong.harness.faults.choices import SWARM
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.selection import SWARM
 from gong.harness.faults.traits import why_not
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.planning.declarations import Declared, declared_by
