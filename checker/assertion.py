@@ -6,9 +6,9 @@ lazy from concurrent.futures import Executor
 from gong.checker.formal import INITIAL, Initial, as_model
 lazy from gong.checker.budget import Budget
 lazy from gong.checker.check import check
+lazy from gong.checker.input.given import HasOperations
 lazy from gong.checker.input.keys import with_keys_for
 lazy from gong.checker.model import Model
-lazy from gong.checker.stages.case import HasOperations
 lazy from gong.checker.values import Value
 lazy from gong.checker.verdict import (
     Invalid,
@@ -18,7 +18,7 @@ lazy from gong.checker.verdict import (
     Valid,
     Verdict,
 )
-lazy from gong.history import Operation, Recording
+lazy from gong.history import History, Operation, Recording
 
 
 class ConsistencyError(AssertionError):
@@ -98,7 +98,7 @@ def assert_linearizable(
     consistency = model.guarantee(consistency)
     raise ConsistencyError(
         failure_text(verdict, consistency),
-        history=with_keys_for(history, model),
+        history=_as_checked(history, model),
         model=model,
         verdict=verdict,
         consistency=consistency,
@@ -107,6 +107,15 @@ def assert_linearizable(
 
 assert_consistent = assert_linearizable
 """The same function, under a name that suits other guarantees than linearizability."""
+
+
+def _as_checked(
+    given: Iterable[Operation] | HasOperations, model: Model
+) -> Iterable[Operation] | HasOperations:
+    """Return what the caller has passed, with its keys as the model has read them."""
+    if isinstance(given, Sequence):
+        return with_keys_for(History(operations=given), model).operations
+    return with_keys_for(given, model) if isinstance(given, History) else given
 
 
 def failure_text(verdict: NotLinearizable | Invalid | Undecided, consistency: str) -> str:

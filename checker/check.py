@@ -6,9 +6,9 @@ lazy from concurrent.futures import Executor
 from gong.checker.formal import INITIAL, Initial, case_of, verdict_on
 lazy from gong.bugs import noting_bugs
 lazy from gong.checker.budget import Budget
+lazy from gong.checker.input.given import HasOperations
 lazy from gong.checker.known.conclusion import Declared
 lazy from gong.checker.model import Model
-lazy from gong.checker.stages.case import HasOperations
 lazy from gong.checker.values import Value
 lazy from gong.checker.verdict import Verdict
 lazy from gong.history import Operation

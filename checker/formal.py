@@ -17,11 +17,12 @@ lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.input.arguments import validate_arguments, validate_budget
 lazy from gong.checker.input.exceptions import with_all_exceptions
 lazy from gong.checker.input.faithful import trusting_recorder_of
+lazy from gong.checker.input.given import HasOperations, as_history
 lazy from gong.checker.input.keys import with_keys_for, without_split
 lazy from gong.checker.input.reading import Reading
 lazy from gong.checker.input.ties import without_ties
 lazy from gong.checker.models.by_name import find_model
-lazy from gong.checker.stages.case import Case, HasOperations, Options, listed
+lazy from gong.checker.stages.case import Case, Options
 lazy from gong.checker.stages.readings import doubt_from
 lazy from gong.checker.support.indices import indices_of
 lazy from gong.checker.support.native_part import native_part, no_native_engine
@@ -72,10 +73,11 @@ def case_of(
     validate_budget(budget)
     if not isinstance(initial, Initial):
         model = model.with_initial(initial)
-    history = with_keys_for(history, model)
+    given, unread = as_history(history)
+    given = with_keys_for(given, model)
     consistency = model.guarantee(consistency)
     # The facts that a header declares concern only linearizability.
-    header = getattr(history, "header", {}) if consistency == "linearizable" else {}
+    header = given.header if consistency == "linearizable" else {}
     facts = Assumptions.declared(header, trust_stamps=trust_stamps, effect_within_s=effect_within_s)
     options = Options(
         engine=engine, consistency=consistency, shrink=shrink,
@@ -85,7 +87,7 @@ def case_of(
     reject_unusable(options.assumptions, model, options.consistency)
     with sharing_memory(_processes(executor)):
         budget = with_memory_limit(budget)
-    return pipeline.begin(history, model, budget, options)
+    return pipeline.begin(given, model, budget, options, unread)
 
 
 def verdict_on(case: Case) -> Verdict:
@@ -104,7 +106,7 @@ def _readings(case: Case, verdict: Verdict) -> Iterator[Reading]:
     yield from without_split(case.given, case.model)
     # A pass has a caveat if exceptions have left outcomes unknown.
     if case.is_distrusted and isinstance(verdict, Linearizable) and verdict.caveat:
-        yield from with_all_exceptions(case.unvalidated, listed(case.history), case.model)
+        yield from with_all_exceptions(case.unvalidated, case.operations, case.model)
 
 
 def as_model(model: Model | str) -> Model:

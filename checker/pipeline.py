@@ -1,6 +1,6 @@
 """The stages of a check, in their order. Their code is in `gong.checker.stages`."""
 
-from collections.abc import Iterable
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 
 lazy from gong.checker.budget import Budget, Meter
@@ -9,14 +9,14 @@ lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.model import Model
 lazy from gong.checker.stages import doubts
-lazy from gong.checker.stages.case import Case, HasOperations, Options, validate
+lazy from gong.checker.stages.case import Case, Options, validate
 lazy from gong.checker.stages.confirmation import confirm
 lazy from gong.checker.stages.decision import decide, decide_guarantee
 lazy from gong.checker.stages.explanation import explain, with_counts
 lazy from gong.checker.support.preloading import preload_for
 lazy from gong.checker.support.progress import note_violation
 lazy from gong.checker.verdict import Invalid, NotLinearizable, Verdict
-lazy from gong.history import Operation
+lazy from gong.history import History, Operation
 
 
 def _run_stages(case: Case) -> Verdict:
@@ -32,25 +32,27 @@ def _run_stages(case: Case) -> Verdict:
     return explain(case, verdict, unshrunk)
 
 
-def run(
-    history: Iterable[Operation] | HasOperations, model: Model, budget: Budget, options: Options
-) -> Verdict:
-    """Take a history through all stages. `gong.checker.check` documents the arguments and errors."""
-    return finish(begin(history, model, budget, options))
+def run(operations: Sequence[Operation], model: Model, budget: Budget, options: Options) -> Verdict:
+    """Take a part of a history through all stages. `gong.check` documents the arguments and errors."""
+    return finish(begin(History(operations=operations), model, budget, options))
 
 
 def begin(
-    history: Iterable[Operation] | HasOperations, model: Model, budget: Budget, options: Options
+    history: History,
+    model: Model,
+    budget: Budget,
+    options: Options,
+    unread: Iterator[Operation] | None = None,
 ) -> Case:
     """Start the clock of a check."""
     preload_for(budget.time_limit_s)
-    return Case(history, model, Meter(budget), options)
+    return Case(history, model, Meter(budget), options, unread)
 
 
 def finish(case: Case) -> Verdict:
     """Return the verdict, and leave the valid history in the case."""
     if isinstance(case.model, GuaranteeModel):  # such a model decides and explains by itself
-        verdict, case.names.history = decide_guarantee(case, case.model)
+        verdict = decide_guarantee(case, case.model)
         return with_counts(verdict, case.history)
     verdict = _run_stages(case)
     with questioning(verdict):

@@ -16,7 +16,7 @@ lazy from gong.checker.input.reading import Reading
 lazy from gong.checker.linearizability.columnar.operations import operations_at
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import traits_of
-lazy from gong.checker.stages.case import Case, listed
+lazy from gong.checker.stages.case import Case
 lazy from gong.checker.stages.readings import doubt_from
 lazy from gong.checker.values import Value, show, token
 lazy from gong.checker.verdict import NotLinearizable, Undecided, Verdict
@@ -42,7 +42,7 @@ def of_readings(case: Case, history: History, verdict: Verdict) -> Iterator[Find
         doubt = doubt_from([reading], verdict, case)
         if doubt is None and lost is None:
             doubt = _lost_data(
-                case, replace(history, operations=listed(reading.history), columns=None)
+                case, replace(history, operations=reading.history.operations, columns=None)
             )
         yield from filter(None, [doubt])
 
@@ -80,7 +80,7 @@ def _with_absences(case: Case, history: History) -> Iterator[Reading]:
         seen, advice = describe(cited[0], is_nil_unknown=history.format.startswith("jepsen"))
         return f"{seen}, {_consequence(verdict, case)}. {advice}"
 
-    observed = as_observations(operations, positions)
+    observed = History(operations=as_observations(operations, positions))
     yield Reading(Kind.NOT_FOUND, observed, case.model, text, keeps_facts=False)
 
 
@@ -97,7 +97,9 @@ def _with_keys_as_text(case: Case, history: History) -> Iterator[Reading]:
         structs.replace(o, key=str(o.key)) if type(o.key) is int and o.key in both else o
         for o in history.operations
     ]
-    yield Reading(Kind.UNCLEAR_KEYS, merged, case.model, text, keeps_facts=False)
+    yield Reading(
+        Kind.UNCLEAR_KEYS, History(operations=merged), case.model, text, keeps_facts=False
+    )
 
 
 def _as_two_keys(number: int, otherwise: str = "") -> str:
@@ -143,9 +145,8 @@ def _with_owners(case: Case, history: History) -> Iterator[Reading]:
         )
 
     def owned(operations: Iterable[Operation]) -> Reading:
-        return Reading(
-            Kind.FOREIGN_RELEASE, _owned(operations), case.model, text, keeps_facts=False
-        )
+        with_owners = History(operations=_owned(operations))
+        return Reading(Kind.FOREIGN_RELEASE, with_owners, case.model, text, keeps_facts=False)
 
     if case.options.consistency == "linearizable":  # the history up to the release usually suffices
         yield owned(_until_return(history, release))

@@ -29,15 +29,15 @@ nanoseconds half an hour after boot.
 """
 
 
-def of_reader(given: object) -> Iterator[Finding]:
+def of_reader(given: History) -> Iterator[Finding]:
     """Yield the doubts that came up while the file was read."""
-    for each in given.doubts if isinstance(given, History) else ():
+    for each in given.doubts:
         yield Finding.doubt(Kind(each.name), str(each), invalidates=each.invalidates)
 
 
 def of_calls(case: Case, history: History) -> Iterator[Finding]:
     """Doubt a verdict that has left out calls of the clients."""
-    header = getattr(case.given, "header", {})
+    header = case.given.header
     if (names := header.get(UNCHECKED)) and isinstance(names, list):
         for name in map(str, names):
             text = (
@@ -48,7 +48,7 @@ def of_calls(case: Case, history: History) -> Iterator[Finding]:
             yield Finding.doubt(Kind.UNCHECKED_CALL, text, subject=name)
     if place := header.get(LACKS_WORKER):
         yield Finding.doubt(Kind.DROPPED_CLIENT, str(place))
-    if dropped := _first_with_data(case.names.left_out, history.operations):
+    if dropped := _first_with_data(case.left_out, history.operations):
         yield Finding.doubt(
             Kind.DROPPED_CLIENT,
             f"the operations of process {show(dropped.process)} were not checked, because the "

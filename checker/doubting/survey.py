@@ -1,7 +1,6 @@
 """Collect all doubts about the formal verdict of a case."""
 
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 from typing import Any
 
 lazy from gong.checker.doubting import coverage, own_models, readings, recording
@@ -9,11 +8,12 @@ lazy from gong.checker.doubting.torn_end import of_torn_end
 lazy from gong.checker.formal import case_of
 lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.input.faithful import trusting_recorder_of
+lazy from gong.checker.input.given import HasOperations
 lazy from gong.checker.input.interpretation import interpreted
 lazy from gong.checker.input.scope import client_history
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in
-lazy from gong.checker.stages.case import Case, HasOperations, well_formed
+lazy from gong.checker.stages.case import Case, well_formed
 lazy from gong.checker.stages.doubts import of_identities, of_unrecorded_calls
 lazy from gong.checker.verdict import (
     Invalid,
@@ -24,7 +24,7 @@ lazy from gong.checker.verdict import (
     Verdict,
 )
 lazy from gong.findings import Finding, Level
-lazy from gong.history import History, Operation
+lazy from gong.history import Operation
 lazy from gong.history.errors import OF_TORN_END
 
 
@@ -42,8 +42,11 @@ def doubts_about(
 
 def with_valid_history(case: Case) -> Case:
     """Give a new case the history that deciding it would leave there."""
-    valid, is_whole = well_formed(case), isinstance(case.model, GuaranteeModel)
-    case.names.history = valid if is_whole else client_history(valid, case.model, case.names)
+    valid = well_formed(case)
+    if isinstance(case.model, GuaranteeModel):
+        case.history = interpreted(valid, case.model)
+    else:
+        case.history, case.left_out = client_history(valid, case.model, case.names)
     return case
 
 
@@ -57,7 +60,7 @@ def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) 
     if only_invalidating:
         return [*_invalidating(case, verdict)]
     with trusting_recorder_of(case.given):
-        found = [*_doubts(case, clients_of(case), verdict)]
+        found = [*_doubts(case, verdict)]
     return sorted(found, key=lambda doubt: doubt.level.rank)
 
 
@@ -65,29 +68,14 @@ def _invalidating(case: Case, verdict: Verdict) -> Iterator[Finding]:
     given = case.given
     yield from (doubt for doubt in recording.of_reader(given) if doubt.level is Level.MEANINGLESS)
     yield from of_unrecorded_calls(case, verdict)
-    if not isinstance(given, History) or not isinstance(verdict, NotLinearizable | Invalid):
+    if not isinstance(verdict, NotLinearizable | Invalid):
         return
     if any(isinstance(each, OF_TORN_END) for each in given.warnings):
         yield from of_torn_end(case, given, verdict)
 
 
-def clients_of(case: Case) -> History:
-    """Return the operations that have been checked, with what the reader has said about them."""
-    valid, given = case.history, case.given
-    if not isinstance(valid, History):
-        base = given if isinstance(given, History) else History(operations=())
-        valid = replace(base, operations=valid, columns=None, nil_reads=_nil_reads(valid, base))
-    return interpreted(valid, case.model) if isinstance(case.model, GuaranteeModel) else valid
-
-
-def _nil_reads(clients: list[Operation], given: History) -> list[int]:
-    """Return the positions that the nil reads have among the clients' operations."""
-    indices = set(given.nil_reads)
-    return [at for at, o in enumerate(clients) if o.index in indices] if indices else []
-
-
-def _doubts(case: Case, history: History, verdict: Verdict) -> Iterator[Finding]:
-    model = case.model
+def _doubts(case: Case, verdict: Verdict) -> Iterator[Finding]:
+    history, model = case.history, case.model
     yield from recording.of_reader(case.given)
     yield from (unsuccessful := [*coverage.without_success(history, model)])
     yield from recording.of_calls(case, history)

@@ -11,7 +11,7 @@ from msgspec import structs
 
 lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.input.reading import Reading
-lazy from gong.checker.stages.case import Case, listed
+lazy from gong.checker.stages.case import Case
 lazy from gong.checker.stages.readings import doubt_from
 lazy from gong.checker.verdict import Invalid, NotLinearizable
 lazy from gong.findings import Finding, Kind
@@ -52,7 +52,7 @@ def _of_last_line(
         return None
     if isinstance(case.model, GuaranteeModel):
         return _doubt(text)
-    earlier = _until(listed(case.history), began)
+    earlier = History(operations=_until(case.operations, began))
     reading = Reading(Kind.TRUNCATED_FILE, earlier, case.model, lambda _: text, keeps_facts=False)
     return doubt_from([reading], verdict, case)
 

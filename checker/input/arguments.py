@@ -28,7 +28,9 @@ def validate_arguments(history: object, model: object) -> None:
         raise OperationError(
             f"expected a history, not {_shown(history)}; use gong.load to read one from a file"
         )
-    if not isinstance(history, Iterable) and not hasattr(history, "operations"):
+    # Asking a recording itself would list all its operations.
+    has_operations = hasattr(type(history), "operations") or hasattr(history, "operations")
+    if not isinstance(history, Iterable) and not has_operations:
         raise OperationError(f"expected a history, or a list of operations, not {_shown(history)}")
 
 

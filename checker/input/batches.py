@@ -11,7 +11,7 @@ lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import traits_of
 lazy from gong.checker.models.names import INSERTS
 lazy from gong.checker.values import Value, show, token
-lazy from gong.history import History, Operation, Outcome
+lazy from gong.history import History, Outcome
 
 _Name = tuple[Hashable, Hashable]
 """A key and an item."""
@@ -36,13 +36,12 @@ def reject_returned_batch(row: InputRow, inserted: Container[_Name], model: Mode
         )
 
 
-def reject_batches(history: History | list[Operation], model: Model) -> None:
+def reject_batches(history: History, model: Model) -> None:
     """After a violation, search the whole history for batches. Raises `OperationError`."""
-    columns = history.columns if isinstance(history, History) else None
+    columns = history.columns
     if columns is not None and b"[" not in columns.text_bytes and not len(columns.native.pairs):
         return
-    count = len(history.operations if isinstance(history, History) else history)
-    reject_batches_among([*watched(first_rows(history, count))], model)
+    reject_batches_among([*watched(first_rows(history, len(history.operations)))], model)
 
 
 def reject_batches_among(rows: Collection[InputRow], model: Model) -> None:

@@ -27,10 +27,10 @@ class InputRow(NamedTuple):
     outcome: Outcome
 
 
-def first_rows(history: History | list[Operation], count: int) -> Iterator[InputRow]:
+def first_rows(history: History, count: int) -> Iterator[InputRow]:
     """Yield the first `count` operations as rows."""
-    columns = history.columns if isinstance(history, History) else None
-    operations = history.operations if isinstance(history, History) else history
+    columns = history.columns
+    operations = history.operations
     if columns is None or isinstance(operations, list):
         yield from map(row_of, islice(operations, count))
         return

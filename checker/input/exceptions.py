@@ -22,7 +22,7 @@ lazy from gong.checker.models.classes.model import ClassModel, class_model
 lazy from gong.checker.models.classes.snapshots import restored
 lazy from gong.checker.verdict import Undecided, Verdict
 lazy from gong.findings import Kind
-lazy from gong.history import Operation, Outcome
+lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.python_calls import is_interruption
 lazy from gong.history.ranks import ranks_of
 
@@ -80,7 +80,7 @@ def with_all_exceptions(
         )
 
     if doubted:
-        settled = _with_results(given, dict.fromkeys(kinds, True))
+        settled = History(operations=_with_results(given, dict.fromkeys(kinds, True)))
         yield Reading(Kind.UNEXPLAINED_EXCEPTION, settled, model, text)
 
 

@@ -15,11 +15,9 @@ _is_faithful: Final = ContextVar("faithful", default=False)
 
 
 @contextmanager
-def trusting_recorder_of(history: object) -> Iterator[None]:
+def trusting_recorder_of(history: History) -> Iterator[None]:
     """Within the block, `is_faithful` describes this history, also in checks of its excerpts."""
-    is_trusted = isinstance(history, History) and (
-        history.is_of_jepsen_run or "maelstrom" in history.header
-    )
+    is_trusted = history.is_of_jepsen_run or "maelstrom" in history.header
     previous = _is_faithful.set(is_trusted or is_faithful())
     try:
         yield

@@ -9,7 +9,7 @@ see `gong.checker.input.suspect_answers`.
 """
 
 import re
-from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator
 from itertools import chain
 from typing import Final
 
@@ -23,7 +23,6 @@ lazy from gong.checker.input.beginning import InputRow, first_rows, place_of, ro
 lazy from gong.checker.input.encoding_mismatch import EncodingMismatches
 lazy from gong.checker.input.faithful import is_faithful
 lazy from gong.checker.input.false_rejections import reject_false_rejection
-lazy from gong.checker.input.interpretation import interpreted
 lazy from gong.checker.input.left_out import reject_if_explained
 lazy from gong.checker.input.scope import annotators_in, clients_and_left_out
 lazy from gong.checker.input.suspect_answers import (
@@ -65,27 +64,24 @@ _ABORT_CONFIRMED: Final = (("abort-ok?", True), ("definite?", True), ("tried-com
 
 _ADVICE: Final = "A timeout has an unknown outcome: record it as info, not as fail"
 
-_Recorded = History | list[Operation]
-
 
 def reject_false_violation(
-    history: _Recorded, model: Model, found: Counterexample, budget: Budget
+    history: History, model: Model, found: Counterexample, budget: Budget
 ) -> None:
     """Raise `OperationError` if a mistake in the recording explains the counterexample.
 
-    Raise `ModelError` if a mistake in a user's model does.
+    Raise `ModelError` if a mistake in a user's model does. The history must be `interpreted`.
     """
     # For the other models, the pipeline knows what was left out.
-    if isinstance(model, GuaranteeModel) and annotators_in(interpreted(history, model), model):
-        clients, left_out = clients_and_left_out(_operations(interpreted(history, model)), model)
+    if isinstance(model, GuaranteeModel) and annotators_in(history, model):
+        clients, left_out = clients_and_left_out(history.operations, model)
         reject_if_explained(left_out, clients, found.operation, model, is_linearizability=False)
     reject_sentinel_values(history, model)
     if traits_of(model).returns_values:
         _reject_outcomes_as_results(history)
-    is_unwrapped = isinstance(history, History) and history.format == porcupine.NAME
+    is_unwrapped = history.format == porcupine.NAME
     if not is_built_in(model) and not isinstance(model, GuaranteeModel):
-        operations = _operations(interpreted(history, model))
-        reject_false_rejection(operations, model, found, budget, is_unwrapped=is_unwrapped)
+        reject_false_rejection(history.operations, model, found, budget, is_unwrapped=is_unwrapped)
     elif is_unwrapped and model.initial == "":
         raise OperationError(
             f'gong reads "" in these operations of Porcupine as null, so the model {model.name} '
@@ -93,10 +89,9 @@ def reject_false_violation(
         )
     flow = flow_of(model)
     if traits_of(model).is_collection or (flow and "enqueue" in model.operations):
-        reject_batches(interpreted(history, model), model)
+        reject_batches(history, model)
     if flow is None or are_results_literal():
         return
-    history = interpreted(history, model)
     if isinstance(model, GuaranteeModel) and not _CHANGE_ONE_OBJECT.isdisjoint(model.operations):
         reject_transactions(history, model)  # other models have met these guards before the search
         reject_unkeyed(history, names := ObjectNames(model))
@@ -121,31 +116,27 @@ def timeout_warnings(history: History, found: Counterexample) -> Iterator[str]:
             return
 
 
-def cited_by(history: _Recorded, found: Counterexample) -> list[Operation]:
+def cited_by(history: History, found: Counterexample) -> list[Operation]:
     """Return the operations of a counterexample, or the last ones of a very long one."""
     indices = {found.operation, *found.operations[-LOOKED_AT:]}
-    if isinstance(history, History) and history.columns is not None:
+    if history.columns is not None:
         return [history.operations[index] for index in sorted(indices)]
-    return [operation for operation in _operations(history) if operation.index in indices]
-
-
-def _operations(history: _Recorded) -> Sequence[Operation]:
-    return history.operations if isinstance(history, History) else history
+    return [operation for operation in history.operations if operation.index in indices]
 
 
 def ended_with(
-    history: _Recorded,
+    history: History,
     outcome: Outcome,
     test: Callable[[Value], bool],
     names: Container[str] | None = None,
 ) -> Iterable[Operation]:
     """Return the operations whose result, or whose error if they failed, passes the test."""
     is_ok = outcome is Outcome.OK
-    columns = history.columns if isinstance(history, History) else None
+    columns = history.columns
     if columns is None:
         return (
             o
-            for o in _operations(history)
+            for o in history.operations
             if o.outcome is outcome
             and (names is None or o.f in names)
             and test(o.output if is_ok else o.error)
@@ -158,7 +149,7 @@ def ended_with(
     return map(columns.operation, columns.find(words, column, names, outcome))
 
 
-def _timed_out(history: _Recorded) -> Iterator[Operation]:
+def _timed_out(history: History) -> Iterator[Operation]:
     def is_unknown(error: Value) -> bool:
         if isinstance(error, dict) and any(
             error.get(name, error.get(f":{name}")) is flag for name, flag in _ABORT_CONFIRMED
@@ -169,7 +160,7 @@ def _timed_out(history: _Recorded) -> Iterator[Operation]:
     return filter(may_update, ended_with(history, Outcome.FAILED, is_unknown))
 
 
-def _reject_errors_as_results(history: _Recorded, cited: list[Operation]) -> None:
+def _reject_errors_as_results(history: History, cited: list[Operation]) -> None:
     for o in ended_with(history, Outcome.OK, reports_failure, _ACKNOWLEDGED):
         if token(o.output) != token(o.value):
             raise OperationError(f"{place_of(o)}: {problem(Answer.DONE, o.f, o.output)}")
@@ -182,7 +173,7 @@ def _reject_errors_as_results(history: _Recorded, cited: list[Operation]) -> Non
             )
 
 
-def _reject_outcomes_as_results(history: _Recorded) -> None:
+def _reject_outcomes_as_results(history: History) -> None:
     """Refuse reads that all returned words such as "ok", as a field `result` then holds the outcome."""
     rows = list(first_rows(history, LOOKED_AT))
     reads = [row for row in rows if row.f in READS and row.outcome is Outcome.OK]
@@ -197,7 +188,7 @@ def _reject_outcomes_as_results(history: _Recorded) -> None:
             )
 
 
-def _reject_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[Operation]) -> None:
+def _reject_unwritten(history: History, model: Model, flow: Flow, cited: list[Operation]) -> None:
     """Refuse a cited result that nobody wrote, if its form or a timeout accounts for it."""
     timed_out = {
         (token(key), token(value)): write
@@ -255,5 +246,5 @@ def _reject_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[
     try:
         reject()
     except OperationError:  # only a suspicion justifies reading the whole history
-        learn(first_rows(history, len(_operations(history))))
+        learn(first_rows(history, len(history.operations)))
     reject()

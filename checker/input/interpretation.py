@@ -11,7 +11,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from functools import lru_cache
-from typing import Final, overload
+from typing import Final
 from weakref import WeakKeyDictionary
 
 from msgspec.structs import replace
@@ -98,15 +98,7 @@ class Interpreter:
         return operation if f == operation.f else replace(operation, f=f)
 
 
-@overload
-def interpreted(history: History, model: Model) -> History: ...
-@overload
-def interpreted(history: list[Operation], model: Model) -> list[Operation]: ...
-@overload
-def interpreted(history: Sequence[Operation], model: Model) -> Sequence[Operation]: ...
-def interpreted(
-    history: History | Sequence[Operation], model: Model
-) -> History | Sequence[Operation]:
+def interpreted(history: History, model: Model) -> History:
     """The history with the model's names, and with certain observations as successful operations."""
     renamed = _renamed(history, Interpreter(model))
     if not is_built_in(model) or traits_of(model).reads_take_argument:
@@ -114,27 +106,23 @@ def interpreted(
     return _without_swaps(renamed) if traits_of(model).has_swaps else renamed
 
 
-def _with_python_calls(
-    history: History | Sequence[Operation], model: Model
-) -> History | Sequence[Operation]:
+def _with_python_calls(history: History, model: Model) -> History:
     """Restore what was left out for a built-in model, and turn the exceptions that a class raises into results."""
-    operations = history.operations if isinstance(history, History) else history
+    operations = history.operations
     if isinstance(operations, OperationsView) or not any(o.pycall for o in watched(operations)):
         return history
     changed = operations if has_usual_operations(model) else as_called(operations)
     changed = with_exceptions(changed, model)
-    if changed is operations or not isinstance(history, History):
-        return history if changed is operations else changed
+    if changed is operations:
+        return history
     return dataclasses.replace(history, operations=changed, columns=None)
 
 
-def _without_swaps(history: History | Sequence[Operation]) -> History | Sequence[Operation]:
+def _without_swaps(history: History) -> History:
     """Replace each put that returns the previous value with the cas that it amounts to."""
-    operations = history.operations if isinstance(history, History) else history
+    operations = history.operations
     if not any(operation.f in SWAPS for operation in watched(operations)):
         return history
-    if not isinstance(history, History):
-        return [as_register_operation(operation) for operation in watched(operations)]
     source = operations.columns if isinstance(operations, OperationsView) else None
     if source is None or (found := _WITHOUT_SWAPS.get(source)) is None:
         converted = [as_register_operation(operation) for operation in watched(operations)]
@@ -147,11 +135,7 @@ def _without_swaps(history: History | Sequence[Operation]) -> History | Sequence
     return dataclasses.replace(history, operations=found[0], columns=found[1])
 
 
-def _renamed(
-    history: History | Sequence[Operation], interpreter: Interpreter
-) -> History | Sequence[Operation]:
-    if not isinstance(history, History):
-        return interpreter.operations(history)
+def _renamed(history: History, interpreter: Interpreter) -> History:
     if history.columns is None:
         operations = interpreter.operations(history.operations)
         is_same = operations is history.operations

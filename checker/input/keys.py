@@ -30,14 +30,14 @@ _WORK_MAX: Final = 1_000_000
 _STEPS_MAX: Final = 100
 
 
-def with_keys_for[Given](given: Given, model: Model) -> Given:
+def with_keys_for(history: History, model: Model) -> History:
     """Return the history in the reading that fits the model. If both do, it keeps its other reading."""
-    return settled(given, partial(_is_keyed, model=model))
+    return settled(history, partial(_is_keyed, model=model))
 
 
-def without_split(history: object, model: Model) -> Iterator[Reading]:
+def without_split(history: History, model: Model) -> Iterator[Reading]:
     """Yield the history with whole values, if the model takes them in either way."""
-    if isinstance(history, History) and history.other_reading is not None:
+    if history.other_reading is not None:
         text = (
             "the model accepts the values both whole and as [key value] pairs, and the verdict may "
             "depend on that. Pass --keyed if each key is a separate object, or --no-keyed if not; "

@@ -6,7 +6,7 @@ from typing import NamedTuple
 lazy from gong.checker.model import Model
 lazy from gong.checker.verdict import Verdict
 lazy from gong.findings import Kind
-lazy from gong.history import History, Operation
+lazy from gong.history import History
 
 
 class Reading(NamedTuple):
@@ -14,7 +14,7 @@ class Reading(NamedTuple):
 
     kind: Kind
     """The kind of the doubt, if this reading has another verdict."""
-    history: History | list[Operation]
+    history: History
     model: Model
     text: Callable[[Verdict], str]
     """Given that verdict, says what was read differently, and how to settle it."""

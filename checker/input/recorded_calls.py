@@ -15,7 +15,7 @@ lazy from gong.checker.model import Model
 lazy from gong.checker.models.classes.model import ClassModel, class_model
 lazy from gong.checker.models.classes.snapshots import restored
 lazy from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Verdict
-lazy from gong.history import History, Operation
+lazy from gong.history import Operation
 lazy from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
 lazy from gong.history.recording.identities import objects_in
 lazy from gong.history.recording.unseen import Change, digests
@@ -23,7 +23,7 @@ lazy from gong.history.typed_values import opaque_parts
 
 
 def questioned(
-    verdict: Verdict, history: History | list[Operation], header: Mapping[str, Any], model: Model
+    verdict: Verdict, operations: Sequence[Operation], header: Mapping[str, Any], model: Model
 ) -> Verdict:
     """Return the verdict with the caveats of a recording.
 
@@ -33,7 +33,6 @@ def questioned(
     own = class_model(model)
     if own is None or not isinstance(verdict, Linearizable | NotLinearizable):
         return verdict
-    operations = history.operations if isinstance(history, History) else history
     recorded = [o for o in operations if o.pycall is not None and o.f in own.operations]
     if isinstance(verdict, Linearizable):
         notes = [unchecked_exceptions(recorded)]

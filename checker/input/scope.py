@@ -8,6 +8,7 @@ cause a false positive. `left_out` refuses a violation that an ignored process m
 """
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from functools import cache
 from typing import Final
 
@@ -52,9 +53,9 @@ def _client_operation_names() -> frozenset[str]:
 
 
 def client_history(
-    history: History | list[Operation], model: Model, names: ObjectNames
-) -> History | list[Operation]:
-    """Return the history as `model` interprets it, without annotations, and record it in `names`.
+    history: History, model: Model, names: ObjectNames
+) -> tuple[History, list[Operation]]:
+    """Return the clients' history as `model` interprets it, and the operations that it leaves out.
 
     Raises:
         OperationError: an event could be either an annotation or an operation, or the operations
@@ -62,18 +63,18 @@ def client_history(
     """
     _reject_replaced_arguments(history, model)
     _reject_whole_structs(history, model)
-    history = names.history = interpreted(history, model)
+    history = interpreted(history, model)
     if _may_name_objects(history):
         reject_transactions(history, model)
         reject_unkeyed(history, names)
     reject_unclear_locks(history, model)
-    if isinstance(history, History):
-        _reject_doubtful(history.annotations, model)
+    _reject_doubtful(history.annotations, model)
     if not annotators_in(history, model):
-        return history
-    operations = history.operations if isinstance(history, History) else history
-    clients, names.left_out = clients_and_left_out(operations, model)
-    return clients
+        return history, []
+    clients, left_out = clients_and_left_out(history.operations, model)
+    of_nil = set(history.nil_reads)
+    nil_reads = [at for at, one in enumerate(clients) if one.index in of_nil] if of_nil else ()
+    return replace(history, operations=clients, columns=None, nil_reads=nil_reads), left_out
 
 
 def clients_and_left_out(
@@ -86,20 +87,19 @@ def clients_and_left_out(
     return clients, [o for o in watched(operations) if o.process in annotators]
 
 
-def annotators_in(history: History | list[Operation], model: Model) -> dict[int | str, Operation]:
+def annotators_in(history: History, model: Model) -> dict[int | str, Operation]:
     """Like `annotations_of`, but create no operations if the columns show that there is none."""
-    if not isinstance(history, History):
-        return annotations_of(history, model)
     columns = history.columns
     if columns is not None and set(columns.native.names) <= set(model.operations):
         return {}
     return annotations_of(history.operations, model)
 
 
-def _reject_replaced_arguments(history: History | list[Operation], model: Model) -> None:
+def _reject_replaced_arguments(history: History, model: Model) -> None:
     """Reject a Jepsen history in which the result of a put was read as the value that it wrote."""
-    warnings = history.warnings if isinstance(history, History) else ()
-    replaced = next((warning for warning in warnings if RESPONSE_IS_WRITTEN in warning), None)
+    replaced = next(
+        (warning for warning in history.warnings if RESPONSE_IS_WRITTEN in warning), None
+    )
     if replaced is None:
         return
     if other_name := traits_of(model).put_with_result:
@@ -115,8 +115,8 @@ def _reject_replaced_arguments(history: History | list[Operation], model: Model)
         )
 
 
-def _reject_whole_structs(history: History | list[Operation], model: Model) -> None:
-    if isinstance(history, History) and history.format == WHOLE and is_built_in(model):
+def _reject_whole_structs(history: History, model: Model) -> None:
+    if history.format == WHOLE and is_built_in(model):
         raise OperationError(
             f"the model {model.name} does not know what the fields of these inputs and outputs "
             f"mean: {why_whole(history.operations)}. Pass a model of your own with --model "
@@ -124,9 +124,9 @@ def _reject_whole_structs(history: History | list[Operation], model: Model) -> N
         )
 
 
-def _may_name_objects(history: History | list[Operation]) -> bool:
+def _may_name_objects(history: History) -> bool:
     """Whether arguments may contain keys: a read has an argument, or an argument is structured."""
-    columns = history.columns if isinstance(history, History) else None
+    columns = history.columns
     if columns is None or TRANSACTION in columns.native.names:
         return True
     native = columns.native
@@ -142,7 +142,7 @@ def without_annotations(operations: Sequence[Operation], model: Model) -> Sequen
     Raises:
         OperationError: see `client_history`.
     """
-    return _of_clients(interpreted(operations, model), model)
+    return _of_clients(interpreted(History(operations=operations), model).operations, model)
 
 
 def client_operations(history: History, model: Model) -> list[Operation]:
@@ -260,22 +260,22 @@ def _reject_client(process: int | str, f: str, where: str, model: Model) -> None
         )
 
 
-def why_nothing_to_check(history: History | Sequence[Operation]) -> str | None:
+def why_nothing_to_check(history: History) -> str | None:
     """Return the reason why this history cannot show a violation, or None if it can.
 
     An operation without a response may or may not have taken effect, so a history without responses
     satisfies every model.
     """
-    if isinstance(history, History) and history.columns is not None:
+    if history.columns is not None:
         outcomes = bytes(history.columns.native.outcome)
         if 0 in outcomes:
             return None
-    operations = history.operations if isinstance(history, History) else history
+    operations = history.operations
     if any(operation.outcome is Outcome.OK for operation in watched(operations)):
         return None
     if not operations:
         return "the history has no operations, and so proves nothing"
-    if isinstance(history, History) and history.nil_reads:
+    if history.nil_reads:
         return "the only results are reads of nil, which count as unknown in a Jepsen history"
     if all(operation.outcome is Outcome.FAILED for operation in watched(operations)):
         return "all operations failed, so there is nothing to check"

@@ -78,7 +78,7 @@ def are_results_literal() -> bool:
     return _literal_reads.get() is not None
 
 
-def reject_ambiguous_results(history: History | list[Operation], model: Model) -> None:
+def reject_ambiguous_results(history: History, model: Model) -> None:
     """Reject ambiguous results, if `model` is a built-in model that returns what was written.
 
     Raises:
@@ -87,7 +87,7 @@ def reject_ambiguous_results(history: History | list[Operation], model: Model) -
     traits = traits_of(model)
     if not (traits.returns_values or traits.has_elements):
         return
-    columns = history.columns if isinstance(history, History) else None
+    columns = history.columns
     if columns is not None and _has_only_numbers(columns, model):
         return
     rows = list(first_rows(history, LOOKED_AT))
@@ -106,7 +106,7 @@ def reject_ambiguous_results(history: History | list[Operation], model: Model) -
         mismatches.reject(row, put)
     if not traits.returns_values:
         return
-    operations = history.operations if isinstance(history, History) else history
+    operations = history.operations
     if columns is None or _may_be_ambiguous(columns, has_objects=isinstance(operations, list)):
         _reject_placeholders_and_timeouts(operations, model, is_word)
 
@@ -149,7 +149,7 @@ def _is_python_sentinel(value: Value) -> bool:
     return isinstance(value, Enum | sentinel) or type(value) is object
 
 
-def reject_sentinel_values(history: History | list[Operation], model: Model) -> None:
+def reject_sentinel_values(history: History, model: Model) -> None:
     """After a violation was found, check whether a placeholder such as -1 may have caused it.
 
     Raises:
@@ -157,10 +157,9 @@ def reject_sentinel_values(history: History | list[Operation], model: Model) -> 
     """
     if not traits_of(model).returns_values:
         return
-    columns = history.columns if isinstance(history, History) else None
+    columns = history.columns
     if columns is None or _has_sentinels(columns):
-        operations = history.operations if isinstance(history, History) else history
-        _reject_placeholders_and_timeouts(operations, model, is_sentinel)
+        _reject_placeholders_and_timeouts(history.operations, model, is_sentinel)
 
 
 def _has_sentinels(columns: Columns) -> bool:

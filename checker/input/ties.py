@@ -24,10 +24,10 @@ _COMPARED_MAX: Final = 100
 
 
 def without_ties(
-    verdict: Verdict, history: object, model: Model, consistency: str
+    verdict: Verdict, history: History, model: Model, consistency: str
 ) -> Iterator[Reading]:
     """Yield the history without the order of equal calls, if a violation could rest on that order."""
-    if not isinstance(history, History) or not isinstance(verdict, NotLinearizable | Invalid):
+    if not isinstance(verdict, NotLinearizable | Invalid):
         return
     is_transactional = traits_of(model).is_transactional
     needs_order = consistency != "linearizable"

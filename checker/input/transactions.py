@@ -13,7 +13,7 @@ lazy from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in
 lazy from gong.checker.values import Value, show
-lazy from gong.history import History, Operation
+lazy from gong.history import History
 lazy from gong.history.operation import READS, TRANSACTION
 lazy from gong.history.schema.keyed import is_blank
 
@@ -22,7 +22,7 @@ _PARTS: Final = 3
 """The length of a micro-operation: its function, its key and its value."""
 
 
-def reject_transactions(history: History | list[Operation], model: Model) -> None:
+def reject_transactions(history: History, model: Model) -> None:
     """Reject transactions among the first operations, if `model` is a built-in model.
 
     Raises:

@@ -13,7 +13,7 @@ lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.columns import FALSE, TEXT
 
 
-def reject_unclear_locks(history: History | list[Operation], model: Model) -> None:
+def reject_unclear_locks(history: History, model: Model) -> None:
     """Check the arguments and results of the operations on a mutex.
 
     Raises:
@@ -21,14 +21,13 @@ def reject_unclear_locks(history: History | list[Operation], model: Model) -> No
     """
     if isinstance(model, Mutex) and not _is_clear(history):
         locks = LockUsage()
-        operations = history.operations if isinstance(history, History) else history
-        for operation in watched(operations):
+        for operation in watched(history.operations):
             locks.observe(operation)
 
 
-def _is_clear(history: History | list[Operation]) -> bool:
+def _is_clear(history: History) -> bool:
     """Recognize most unambiguous histories from their columns, without creating objects."""
-    columns = history.columns if isinstance(history, History) else None
+    columns = history.columns
     if columns is None:
         return False
     if any(word & 3 == TEXT for word in columns.words(columns.native.value, columns.native.names)):

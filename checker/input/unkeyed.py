@@ -13,13 +13,13 @@ lazy from gong.checker.input.beginning import LOOKED_AT, InputRow, first_rows
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.values import Value, show
-lazy from gong.history import History, Operation
+lazy from gong.history import History
 lazy from gong.history.operation import READS, WRITES, Outcome
 lazy from gong.history.schema.fields import KEY, Fields
 lazy from gong.history.schema.keyed import is_key, is_pair, only_item
 
 
-def reject_unkeyed(history: History | list[Operation], names: ObjectNames) -> None:
+def reject_unkeyed(history: History, names: ObjectNames) -> None:
     """Reject a history for a built-in model if its first operations have keys in their arguments.
 
     Raises:
@@ -34,10 +34,6 @@ class ObjectNames:
     """Collects evidence that operations without a key have one in their arguments."""
 
     def __init__(self, model: Model) -> None:
-        self.history: History | list[Operation] = []
-        """The history being checked, kept so that it can be examined again after a violation."""
-        self.left_out: list[Operation] = []
-        """The operations that were removed from it as annotations, except those of the nemesis."""
         self._is_looked_for = is_built_in(model) and not traits_of(model).reads_take_argument
         self._read: InputRow | None = None
         """The first read whose argument may be a key."""

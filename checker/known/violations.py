@@ -5,7 +5,6 @@ from dataclasses import replace
 from math import inf
 
 lazy from gong.bugs import has_bugs
-lazy from gong.checker.doubting.survey import clients_of
 lazy from gong.checker.explain.explanation import Anomaly
 lazy from gong.checker.follow_up.damage import with_damage
 lazy from gong.checker.follow_up.final_reads import final_reads_of
@@ -35,7 +34,7 @@ def accepted_violations[Violation: NotLinearizable | Invalid](
         is_violated = isinstance(found, NotLinearizable | Invalid)
         return _with_losses(found, part, model) if is_violated else found  # type: ignore[type-var]
 
-    rest = RestOfHistory(clients_of(case), model, [options.consistency], check_part)
+    rest = RestOfHistory(case.history, model, [options.consistency], check_part)
     known: dict[str, KnownFailure] = {}
     for each in _sightings(verdict, rest):
         if (declared := declaration_for(each, declarations)) is None:

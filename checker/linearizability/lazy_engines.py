@@ -45,11 +45,9 @@ lazy from gong.checker.linearizability.variants.silent_set import SilentElements
 lazy from gong.checker.linearizability.versioned import engine as versions
 lazy from gong.checker.model import Model
 lazy from gong.checker.verdict import Verdict
-lazy from gong.history import History, Operation
+lazy from gong.history import History
 
-type VariantChooser = Callable[
-    [History | list[Operation], Model, Meter, Callable[..., Verdict]], Model | Verdict
-]
+type VariantChooser = Callable[[History, Model, Meter, Callable[..., Verdict]], Model | Verdict]
 
 _ENGINES: Final[dict[str, Callable[[], Engine]]] = {
     "zones": lambda: zones.run,

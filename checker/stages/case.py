@@ -1,8 +1,8 @@
 """What the stages of a check pass on, and the first stage, which validates the input."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import Protocol
+from typing import Final
 lazy from concurrent.futures import Executor
 
 from msgspec import Struct
@@ -31,14 +31,6 @@ lazy from gong.history.files.columnar import columns_of
 lazy from gong.history.ranks import with_distinct_ranks
 
 type _Executor = Executor  # a field of that type would import it
-
-
-class HasOperations(Protocol):
-    """A history, as `gong.load` returns it."""
-
-    @property
-    def operations(self) -> Iterable[Operation]:
-        """All operations, with distinct ranks."""
 
 
 class Options(Struct, frozen=True, kw_only=True):
@@ -82,7 +74,8 @@ class Unshrunk(Struct, frozen=True):
 
 
 Decision = Verdict | Unshrunk
-ValidHistory = History | list[Operation]
+
+_EMPTY: Final = History(operations=())
 
 
 class Case:
@@ -90,21 +83,28 @@ class Case:
 
     def __init__(
         self,
-        given: Iterable[Operation] | HasOperations,
+        given: History,
         model: Model,
         meter: Meter,
         options: Options,
+        unread: Iterator[Operation] | None = None,
     ) -> None:
         self.given, self.model, self.meter, self.options = given, model, meter, options
+        self.unread = unread
+        """The operations of `given`, until `well_formed` has read them within the limits."""
+        self.history = _EMPTY
+        """The operations of the clients, as far as they have been validated."""
+        self.left_out: Sequence[Operation] = ()
+        """The operations that were removed from it as annotations, except those of the nemesis."""
         self.names = ObjectNames(model)
         self.unvalidated: Sequence[Operation] = ()
         """The given operations, once they have been listed. A history with columns needs no list."""
         self.is_distrusted = options.distrusts_model and not is_built_in(model)
 
     @property
-    def history(self) -> ValidHistory:
-        """The operations of the clients, as far as they have been validated."""
-        return self.names.history
+    def operations(self) -> list[Operation]:
+        """The operations of `history`. If it has only columns, this creates an object for each."""
+        return _objects(self.history)
 
     def within_limits(self, stages: Callable[[], Decision]) -> Decision:
         """Run the stages before a verdict. A limit that is reached in any of them means "undecided"."""
@@ -118,37 +118,39 @@ class Case:
             raise OperationError(f"{place_of_incomparable(self.unvalidated)}: {why}") from why
 
 
-def listed(history: Iterable[Operation] | HasOperations) -> list[Operation]:
-    """Return the operations as a list, without copying one."""
-    items = history if isinstance(history, Iterable) else history.operations
-    return items if isinstance(items, list) else list(watched(items))
+def _objects(history: History) -> list[Operation]:
+    operations = history.operations
+    return operations if isinstance(operations, list) else list(watched(operations))
 
 
 def validate(case: Case) -> Case:
     """Give the case its valid history, without the operations of processes that are not clients."""
-    valid = case.names.history = client_history(well_formed(case), case.model, case.names)
+    case.history = well_formed(case)
+    case.history, case.left_out = client_history(case.history, case.model, case.names)
     if case.is_distrusted:
-        reject_mistakes(listed(valid), case.model)
-    if case.options.assumptions and why_nothing_to_check(valid) is None:
-        reject_missing_facts(listed(valid), case.options.assumptions, history=case.given)
+        reject_mistakes(case.operations, case.model)
+    if case.options.assumptions and why_nothing_to_check(case.history) is None:
+        reject_missing_facts(case.operations, case.options.assumptions, history=case.given)
     return case
 
 
-def well_formed(case: Case) -> ValidHistory:
+def well_formed(case: Case) -> History:
     """Return the given history with distinct ranks, and with columns if its operations fit into them.
 
     Raises:
         OperationError: an item is not an operation, or contradicts itself.
     """
+    if case.unread is not None:
+        case.given, case.unread = replace(case.given, operations=[*watched(case.unread)]), None
     history = case.given
-    if isinstance(history, History) and history.columns is not None:
+    if history.columns is not None:
         return history
-    operations = case.unvalidated = listed(history)
-    if isinstance(history, History):
-        return replace(history, operations=with_distinct_ranks(operations))
+    operations = case.unvalidated = _objects(history)
     may_fit = case.options.allows_columns and traits_of(case.model).fits_columns
     columns = columns_of(operations, is_over) if may_fit else None
-    if columns is not None:  # only well-formed operations fit into columns
-        return History(operations=operations, columns=columns)
-    validate_operations(operations)
-    return with_distinct_ranks(operations)
+    if columns is None:  # only well-formed operations fit into columns
+        validate_operations(operations)
+        operations = with_distinct_ranks(operations)
+    if columns is None and operations is history.operations:
+        return history
+    return replace(history, operations=operations, columns=columns)

@@ -24,7 +24,7 @@ lazy from gong.checker.linearizability.shrink.cut_down import (
 lazy from gong.checker.linearizability.shrink.explaining import current_explaining
 lazy from gong.checker.model import defines
 lazy from gong.checker.models.locality import has_source
-lazy from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
+lazy from gong.checker.stages.case import Case, Decision, Options, Unshrunk
 lazy from gong.checker.support.shrink_steps import Rule
 lazy from gong.checker.verdict import NotLinearizable, Undecided, Verdict
 lazy from gong.history import Operation
@@ -73,7 +73,7 @@ def verified(case: Case, verdict: Verdict, unshrunk: Unshrunk | None, meter: Met
     if not isinstance(verdict, NotLinearizable):
         return verdict
     found = None if unshrunk is None else unshrunk.found.counterexample
-    return confirmation.confirmed(verdict, found, listed(case.history), case.model, meter)
+    return confirmation.confirmed(verdict, found, case.operations, case.model, meter)
 
 
 def shrink(decision: Decision, options: Options) -> Verdict:

@@ -15,9 +15,10 @@ lazy from gong.checker.errors import OperationError, VariantError
 lazy from gong.checker.explain.hard_keys import HardKey, Suspicion
 lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.input.guards import reject_false_violation
+lazy from gong.checker.input.interpretation import interpreted
 lazy from gong.checker.input.scope import place_of_incomparable, why_nothing_to_check
 lazy from gong.checker.input.suspect_answers import reject_ambiguous_results
-lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.limits import LimitReached, limited, watched
 lazy from gong.checker.linearizability import lazy_engines, plan
 lazy from gong.checker.linearizability.engine import Task
 lazy from gong.checker.linearizability.facts.decide import guided, under_facts
@@ -29,8 +30,6 @@ lazy from gong.checker.stages.case import (
     Decision,
     Options,
     Unshrunk,
-    ValidHistory,
-    listed,
     validate,
     well_formed,
 )
@@ -55,25 +54,24 @@ def decide(case: Case) -> Decision:
     return decision
 
 
-def decide_guarantee(case: Case, model: GuaranteeModel) -> tuple[Verdict, ValidHistory]:
-    """Validate the history, and let the model decide. Return the verdict and the valid history."""
-    valid: ValidHistory = []
+def decide_guarantee(case: Case, model: GuaranteeModel) -> Verdict:
+    """Validate the history, and let the model decide."""
     try:
         with limited(case.meter):
-            valid = well_formed(case)
-            whole = valid if isinstance(valid, History) else History(operations=valid)
-            verdict = model.decide(whole, case.options.consistency, case.options.engine)
+            recorded = well_formed(case)
+            case.history = interpreted(recorded, model)
+            verdict = model.decide(recorded, case.options.consistency, case.options.engine)
     except LimitReached as why:
         verdict = Undecided(f"{why} before the check ended", doubt=Kind.NOT_CHECKED)
     except IncomparableError as why:
-        raise OperationError(f"{place_of_incomparable(listed(valid))}: {why}") from why
+        raise OperationError(f"{place_of_incomparable(case.operations)}: {why}") from why
     if isinstance(verdict, Invalid):
-        reject_false_violation(valid, model, verdict.counterexample, case.meter.budget)
-    return verdict, valid
+        reject_false_violation(case.history, model, verdict.counterexample, case.meter.budget)
+    return verdict
 
 
 def recheck(
-    history: ValidHistory, options: Options, model: Model, meter: Meter, **changes: object
+    history: History, options: Options, model: Model, meter: Meter, **changes: object
 ) -> Verdict:
     """Check a valid history again with another model or other options, within the same budget."""
     options = structs.replace(options, **({"proposed": None, "distrusts_model": False} | changes))
@@ -92,7 +90,7 @@ def _without_engines(case: Case) -> Decision | None:
     """
     history, model, meter, options = case.history, case.model, case.meter, case.options
     if (reason := why_nothing_to_check(history)) is not None:
-        operations = listed(history)
+        operations = case.operations
         validate_against_model(operations, model)
         return Undecided(
             reason, Statistics.of(operations), lacks_operations=True, doubt=Kind.NO_RESULT
@@ -102,7 +100,7 @@ def _without_engines(case: Case) -> Decision | None:
         choose = lazy_engines.variant_chooser(variants)
         chosen = choose(history, model, meter, again)
     else:
-        chosen = model.reading(history.operations if isinstance(history, History) else history)
+        chosen = model.reading(history.operations)
     if not isinstance(chosen, Model):
         return chosen
     if chosen is not model:
@@ -114,9 +112,9 @@ def _without_engines(case: Case) -> Decision | None:
     if options.consistency == CAUSAL:
         reject_ambiguous_results(history, model)
         linearize = partial(again, model, meter, consistency="linearizable", shrink=False)
-        return check_causal(listed(history), model, options.engine, linearize)
+        return check_causal(case.operations, model, options.engine, linearize)
     if options.proposed is not None:
-        verdict = verified(listed(history), model, options.proposed, options.consistency)
+        verdict = verified(case.operations, model, options.proposed, options.consistency)
         if verdict is not None:
             return verdict
     if options.consistency != "linearizable":
@@ -128,7 +126,7 @@ def _check_process_order(case: Case) -> Verdict:
     """Check sequential consistency or multi-dispatch linearizability, in which keys are not independent."""
     history, model, meter, options = case.history, case.model, case.meter, case.options
     reject_ambiguous_results(history, model)
-    operations, consistency = listed(history), options.consistency
+    operations, consistency = case.operations, options.consistency
     if options.engine == "auto":
         meter.share(2)  # the search must have its turn
         try:
@@ -164,20 +162,19 @@ def _under_facts(case: Case) -> Decision:
         return decision
 
     reject_ambiguous_results(history, model)
-    return under_facts(listed(history), model, options.assumptions, meter, check_plainly)
+    return under_facts(case.operations, model, options.assumptions, meter, check_plainly)
 
 
-def _hints(history: ValidHistory, options: Options) -> Assumptions:
+def _hints(history: History, options: Options) -> Assumptions:
     """Return the facts that a history carries. They guide only the automatic choice of engines."""
     if options.engine != "auto" or not options.uses_hints:
         return NO_ASSUMPTIONS
-    if isinstance(history, History) and history.columns is not None:
+    if history.columns is not None:
         has_stamps = history.columns.native.stamp is not None
     else:
-        has_stamps = any(operation.stamp is not None for operation in listed(history))
-    is_timed = isinstance(history, History) and history.has_times
-    deadline_s = carried_deadline_s(history.header) if isinstance(history, History) else None
-    return Assumptions(trust_stamps=has_stamps, effect_within_s=deadline_s if is_timed else None)
+        has_stamps = any(operation.stamp is not None for operation in history.operations)
+    deadline_s = carried_deadline_s(history.header) if history.has_times else None
+    return Assumptions(trust_stamps=has_stamps, effect_within_s=deadline_s)
 
 
 def _guided(task: Task, engines: Sequence[str], hints: Assumptions) -> Decision:
@@ -185,7 +182,7 @@ def _guided(task: Task, engines: Sequence[str], hints: Assumptions) -> Decision:
     if (decision := run_plan(task, engines)) is not None:
         return decision
     reject_ambiguous_results(task.history, task.model)
-    found = guided(listed(task.history), task.model, hints)
+    found = guided([*watched(task.history.operations)], task.model, hints)
     if isinstance(found, Linearizable):
         return found
     with preferring(None if found is None else (found.operation, found)):

@@ -22,7 +22,7 @@ lazy from gong.checker.input.unrecorded_calls import unrecorded_calls
 lazy from gong.checker.limits import LimitReached, limited
 lazy from gong.checker.model import Model, defines
 lazy from gong.checker.models.built_in import is_built_in
-lazy from gong.checker.stages.case import Case, Decision, Options, Unshrunk, listed
+lazy from gong.checker.stages.case import Case, Decision, Options, Unshrunk
 lazy from gong.checker.stages.decision import recheck
 lazy from gong.checker.support.progress import note_violation
 lazy from gong.checker.verdict import Invalid, NotLinearizable, Verdict
@@ -36,7 +36,7 @@ def guarding(case: Case) -> AbstractContextManager[object]:
     """Return a block that refuses a class if its results have depended on state outside its objects."""
     if not case.is_distrusted:
         return nullcontext()
-    return outside.guarding(case.model, lambda: listed(case.history))
+    return outside.guarding(case.model, lambda: case.operations)
 
 
 def reject_false_violation(case: Case, decision: Decision) -> None:
@@ -46,9 +46,9 @@ def reject_false_violation(case: Case, decision: Decision) -> None:
     note_violation(is_found=True)
     case.names.reject_violation()
     found = (decision.found if isinstance(decision, Unshrunk) else decision).counterexample
-    if left_out := case.names.left_out:
+    if left_out := case.left_out:
         in_real_time = case.options.consistency == "linearizable"
-        operations = listed(case.history)
+        operations = case.operations
         reject_if_explained(
             left_out, operations, found.operation, case.model, is_linearizability=in_real_time
         )
@@ -58,7 +58,7 @@ def reject_false_violation(case: Case, decision: Decision) -> None:
 def of_ignored_fields(case: Case, verdict: Verdict) -> Verdict:
     """Add what the file's ignored fields say about a violation, unless the model has its own objects."""
     history, model, options = case.given, case.model, case.options
-    if not isinstance(verdict, NotLinearizable) or not isinstance(history, History):
+    if not isinstance(verdict, NotLinearizable):
         return verdict
     if history.extra_fields is None or defines(model, "partition") or verdict.assumptions:
         return verdict
@@ -67,7 +67,7 @@ def of_ignored_fields(case: Case, verdict: Verdict) -> Verdict:
         interpreted(history, model),
         verdict.counterexample,
         case.meter,
-        lambda operations, rest: recheck(operations, plain, model, rest),
+        lambda operations, rest: recheck(History(operations=operations), plain, model, rest),
         in_real_time=options.consistency == "linearizable",
     )
     return replace(verdict, caveat=found)
@@ -80,23 +80,23 @@ def of_class(case: Case, verdict: NotLinearizable) -> NotLinearizable:
     meter = Meter(Budget(memory_limit_mb=case.meter.budget.memory_limit_mb)).allowing(WORK_PER_S)
     with suppress(LimitReached, ModelError, VariantError), limited(meter):
         culprit = verdict.counterexample.operation
-        if found := doubt_of_class(listed(case.history), case.model, culprit):
+        if found := doubt_of_class(case.operations, case.model, culprit):
             return replace(verdict, caveat=" ".join(filter(None, (verdict.caveat, found))))
     return verdict
 
 
 def of_recording(case: Case, verdict: Verdict) -> Verdict:
     """Question the verdict with what the recorder has noticed. This needs the explanation."""
-    header = getattr(case.given, "header", {})
+    header = case.given.header
     if any(of_unrecorded_calls(case, verdict)):
         return with_forwarded(verdict, header)  # the doubt says more than the refusals below
     if isinstance(verdict, NotLinearizable | Invalid) and _may_be_mapped(case):
         found, guarantee = verdict.counterexample, case.options.consistency
-        reject_unclear_calls(listed(case.history), found, case.model, guarantee)
+        reject_unclear_calls(case.operations, found, case.model, guarantee)
     if case.is_distrusted:
-        if identities := identities_in(verdict, listed(case.history), header, case.model):
+        if identities := identities_in(verdict, case.operations, header, case.model):
             verdict = identities.verdict(partial(_with_model, case))
-        verdict = questioned(verdict, case.history, header, case.model)
+        verdict = questioned(verdict, case.history.operations, header, case.model)
     return with_forwarded(verdict, header)
 
 
@@ -104,29 +104,28 @@ def of_unrecorded_calls(case: Case, verdict: Verdict) -> Iterator[Finding]:
     """Yield the doubts about a violation that calls which were not recorded may explain."""
     if not isinstance(verdict, NotLinearizable | Invalid):
         return
-    if UNRECORDED in (header := getattr(case.given, "header", {})):
+    if UNRECORDED in (header := case.given.header):
         found, guarantee = verdict.counterexample, case.options.consistency
-        yield from unrecorded_calls(header, listed(case.history), found, case.model, guarantee)
+        yield from unrecorded_calls(header, case.operations, found, case.model, guarantee)
 
 
 def of_identities(case: Case, verdict: Verdict) -> Iterator[Finding]:
     """Yield the doubt about a pass of a class that has taken different objects for one."""
     if case.is_distrusted:
-        header = getattr(case.given, "header", {})
-        identities = identities_in(verdict, listed(case.history), header, case.model)
+        header = case.given.header
+        identities = identities_in(verdict, case.operations, header, case.model)
         if identities and (doubt := identities.doubt(partial(_with_model, case))):
             yield doubt
 
 
 def _with_model(case: Case, operations: list[Operation], model: Model) -> Verdict:
     options = Options(consistency=case.options.consistency, shrink=case.options.shrink)
-    return recheck(operations, options, model, case.meter.rest())
+    return recheck(History(operations=operations), options, model, case.meter.rest())
 
 
 def _may_be_mapped(case: Case) -> bool:
     """Whether a recording may have fitted calls to the model's operations. A file of columns has no such calls."""
-    history = case.history
-    operations = history.operations if isinstance(history, History) else history
+    operations = case.history.operations
     if isinstance(operations, OperationsView) or not any(one.pycall for one in operations):
         return False
     return has_usual_operations(case.model)
@@ -134,6 +133,6 @@ def _may_be_mapped(case: Case) -> bool:
 
 def may_refuse_recording(case: Case) -> bool:
     """Whether what the recorder has noticed may overrule a violation."""
-    if UNRECORDED in getattr(case.given, "header", {}) or _may_be_mapped(case):
+    if UNRECORDED in case.given.header or _may_be_mapped(case):
         return True
-    return not is_built_in(case.model) and any(one.pycall for one in listed(case.history))
+    return not is_built_in(case.model) and any(one.pycall for one in case.operations)

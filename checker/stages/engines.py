@@ -25,7 +25,7 @@ lazy from gong.checker.linearizability.engine import (
 )
 lazy from gong.checker.linearizability.witness import interleave, replay
 lazy from gong.checker.model import Model
-lazy from gong.checker.stages.case import Options, Unshrunk, ValidHistory
+lazy from gong.checker.stages.case import Options, Unshrunk
 lazy from gong.checker.verdict import Linearizable, Statistics, Undecided, Witness
 lazy from gong.findings import Kind
 lazy from gong.history import History
@@ -37,12 +37,12 @@ _trace: ContextVar[Callable[[str], None] | None] = ContextVar("trace", default=N
 
 
 def new_task(
-    history: ValidHistory, model: Model, meter: Meter, options: Options
+    history: History, model: Model, meter: Meter, options: Options
 ) -> tuple[Task, tuple[str, ...]]:
     """Return the task for a valid history, and the names of the engines that run before `PER_KEY`."""
     columns = columns_for(history, model) if options.allows_columns else None
-    if not isinstance(history, History):
-        history = History(operations=history, columns=columns)
+    if history.columns is None and columns is not None:
+        history = replace(history, columns=columns)
     task = Task(
         history=history, model=model, meter=meter, search=options.engine,
         partitioned=options.partitioned, executor=options.executor,

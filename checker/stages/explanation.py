@@ -12,7 +12,7 @@ lazy from gong.checker.linearizability.facts.decide import helpful_facts
 lazy from gong.checker.linearizability.shrink.explaining import current_explaining
 lazy from gong.checker.linearizability.shrink.listed_steps import as_part
 lazy from gong.checker.stages import doubts
-lazy from gong.checker.stages.case import Case, Unshrunk, ValidHistory, listed
+lazy from gong.checker.stages.case import Case, Unshrunk
 lazy from gong.checker.stages.confirmation import shrink, verified
 lazy from gong.checker.verdict import Invalid, NotLinearizable, Statistics, Undecided, Verdict
 lazy from gong.history import History, Outcome
@@ -30,7 +30,7 @@ def explain(case: Case, verdict: Verdict, unshrunk: Unshrunk | None) -> Verdict:
                 return _with_origin(case, verdict)
         case Undecided() if verdict.hard_keys and case.options.consistency == "linearizable":
             with optional("say what would help the check"):
-                facts = helpful_facts(listed(case.history), case.options.assumptions)
+                facts = helpful_facts(case.operations, case.options.assumptions)
                 return replace(verdict, helpful_facts=facts)
     return verdict
 
@@ -96,9 +96,9 @@ def _with_origin[Violation: (NotLinearizable, Invalid)](
     return replace(verdict, counterexample=found)
 
 
-def with_counts(verdict: Verdict, history: ValidHistory) -> Verdict:
+def with_counts(verdict: Verdict, history: History) -> Verdict:
     """Count the outcomes in one place: engines skip failed operations, and a limit can stop them early."""
-    if isinstance(history, History) and history.columns is not None:
+    if history.columns is not None:
         outcomes = bytes(history.columns.native.outcome)
         counted = Statistics(
             operations=len(outcomes),
@@ -106,7 +106,7 @@ def with_counts(verdict: Verdict, history: ValidHistory) -> Verdict:
             failed=outcomes.count(OUTCOMES.index(Outcome.FAILED)),
         )
     else:
-        counted = Statistics.of(history.operations if isinstance(history, History) else history)
+        counted = Statistics.of(history.operations)
     if not counted.operations:
         return verdict
     found = verdict.statistics

@@ -44,7 +44,7 @@ def _verdict_in(reading: Reading, case: Case, meter: Meter) -> Verdict:
     )
     try:
         if isinstance(model, GuaranteeModel):
-            return decide_guarantee(Case(history, model, meter, options), model)[0]
+            return decide_guarantee(Case(history, model, meter, options), model)
         with guarding(case):
             return recheck(history, options, model, meter)
     except CheckerError as why:  # the history itself was accepted, so this is no bad input

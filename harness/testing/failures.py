@@ -25,7 +25,7 @@ from typing import Final
 
 from gong.bugs import surviving
 from gong.checker import Model, Verdict
-from gong.checker.stages.case import HasOperations
+from gong.checker.input.given import HasOperations
 from gong.harness.run.user_tests.references import UNNAMED, model_name
 from gong.history import History, Operation
 from gong.history.files.atomic_file import written_whole

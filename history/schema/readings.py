@@ -5,11 +5,10 @@ are the same case. A copy of that sequence has lost it. If the results do not co
 each operation therefore says that its key may be an argument.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from copy import copy
 from dataclasses import replace
-from itertools import chain, islice
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from msgspec import structs
 
@@ -80,23 +79,9 @@ def marked(history: History) -> History:
     return linked(history, history.other_reading, _Unconfirmed) if _is_open(history) else history
 
 
-def settled[Given](given: Given, choose: Choice) -> Given:
-    """Return a history or its operations in the chosen reading. Without a choice, both remain."""
-    if isinstance(given, Iterator):
-        # Any other iterator is left to the check, which reads it within the limits of its budget.
-        first = list(islice(given, 1))
-        rest = chain(first, given)
-        given = cast("Given", list(rest) if _are_marked(first) else rest)
-    if isinstance(given, History):
-        return cast("Given", _settled(given, choose))
-    if not isinstance(given, Sequence):
-        return given
-    history = _settled(History(operations=given), choose)
-    return cast("Given", history if history.other_reading else history.operations)
-
-
-def _settled(history: History, choose: Choice) -> History:
-    if history.other_reading is None and _are_marked(history.operations):
+def settled(history: History, choose: Choice) -> History:
+    """Return the history in the chosen reading. Without a choice, both remain."""
+    if history.other_reading is None and is_unconfirmed(history.operations):
         pairs = [_as(Operation, o, key=None, value=[o.key, o.value]) for o in history.operations]
         history = linked(history, History(operations=pairs), _Unconfirmed)
     if history.other_reading is None:
@@ -107,7 +92,8 @@ def _settled(history: History, choose: Choice) -> History:
     return unsplit(history) if is_keyed is False else linked(history, None)
 
 
-def _are_marked(operations: Sequence[object]) -> bool:
+def is_unconfirmed(operations: Sequence[object]) -> bool:
+    """Whether these operations have keys that only a model can confirm."""
     if isinstance(operations, OperationsView):  # to create an operation, it would rank them all
         return operations.columns.operation_class is _Unconfirmed
     return bool(operations) and all(

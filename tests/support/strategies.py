@@ -14,7 +14,7 @@ from gong.checker import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.errors import OperationError
 from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.values import Value
-from gong.history import Operation, Outcome
+from gong.history import History, Operation, Outcome
 
 Letter = tuple[str, Any, Any]
 """The name, argument and result of an operation."""
@@ -122,7 +122,7 @@ def timeline(*rows: tuple[str, Any, Any, int, int | None]) -> list[Operation]:
 def is_ambiguous(part: list[Operation], model: Model) -> bool:
     """Whether `check` would refuse it, since an answer sounds like another one."""
     try:
-        reject_ambiguous_results(part, model)
+        reject_ambiguous_results(History(operations=part), model)
     except OperationError:
         return True
     return False

@@ -23,14 +23,13 @@ UNMENTIONED: Final = 16
 """The word of an initial value that no operation of the history mentions."""
 
 
-def columns_for(history: object, model: Model) -> Columns | None:
+def columns_for(history: History, model: Model) -> Columns | None:
     """Return the history's columns, building them if necessary, or None if only Python can check it."""
     if not IS_NATIVE or not traits_of(model).fits_columns:
         return None
-    if isinstance(history, History):
-        columns = history.columns
-    else:
-        columns = columns_of(history, is_over) if type(history) is list else None
+    columns = history.columns
+    if columns is None and type(history.operations) is list:
+        columns = columns_of(history.operations, is_over)
     return None if columns is not None and _has_failure_messages(columns, model) else columns
 
 

@@ -21,9 +21,7 @@ lazy from gong.checker.verdict import Counterexample
 lazy from gong.history import History, Operation, Outcome
 
 
-def with_refused_write(
-    found: Counterexample, history: History | list[Operation], model: Model
-) -> Counterexample:
+def with_refused_write(found: Counterexample, history: History, model: Model) -> Counterexample:
     """Show the latest write of the value before the read, if all writes of that value were refused."""
     read = next(o for o in cited_by(history, found) if o.index == found.operation)
     values = _observed(read, model) if read.outcome is Outcome.OK else []
@@ -38,8 +36,7 @@ def with_refused_write(
         written_pair(o) == name for o in watched(refused)
     ):  # this avoids reading all operations
         return found
-    operations = history.operations if isinstance(history, History) else history
-    writes = [o for o in watched(operations) if written_pair(o) == name]
+    writes = [o for o in watched(history.operations) if written_pair(o) == name]
     earlier = [o for o in writes if o.call < read.return_]
     if not earlier or not all(o.is_mismatch or o.outcome is Outcome.FAILED for o in writes):
         return found

@@ -25,19 +25,16 @@ _AFTER: Final = 40
 """The numbers of characters that are shown around the first wrong one."""
 
 
-def with_wrong_part(
-    found: Counterexample, history: History | list[Operation], model: Model
-) -> Counterexample:
+def with_wrong_part(found: Counterexample, history: History, model: Model) -> Counterexample:
     """Add the first part of a long result that no write of its key explains."""
     read = next(o for o in cited_by(history, found) if o.index == found.operation)
     is_long = read.f in GETS and ELLIPSIS in show(read.output)
     if not is_long or found.details is None or not traits_of(model).is_register:
         return found
     key, text = token(read.key), _text(read.output)
-    operations = history.operations if isinstance(history, History) else history
     writes = {
         _text(value_of(pair[1])): o
-        for o in watched(operations)
+        for o in watched(history.operations)
         if o.outcome is not Outcome.FAILED and (pair := written_pair(o)) and pair[0] == key
     }
     if text in writes:

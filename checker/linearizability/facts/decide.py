@@ -17,7 +17,7 @@ lazy from gong.checker.models.built_in import is_built_in
 lazy from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict, Witness
 lazy from gong.checker.verifier.facts import TooLarge, flaw_under_facts, has_order_under_facts
 lazy from gong.findings import Kind
-lazy from gong.history import Operation
+lazy from gong.history import History, Operation
 lazy from gong.history.formats.extra_fields import odd_stamp
 
 _TURN: Final = 40
@@ -31,7 +31,7 @@ _CONFIRMING: Final = 2_000
 
 
 def reject_missing_facts(
-    operations: Sequence[Operation], facts: Assumptions, *, history: object
+    operations: Sequence[Operation], facts: Assumptions, *, history: History
 ) -> None:
     """Refuse a declaration that could have no effect on this history.
 
@@ -46,7 +46,7 @@ def reject_missing_facts(
         )
     if facts.effect_within_s is None:
         return
-    if not getattr(history, "has_times", True):
+    if not history.has_times:
         raise OperationError("--effect-within: the history has no times, only an order of events")
     if any(isinstance(o.call_time, float) for o in watched(operations)):
         raise OperationError(

@@ -38,7 +38,7 @@ lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.locality import has_source
 lazy from gong.checker.support.shrink_steps import Rule, Step
 lazy from gong.checker.verdict import Counterexample, NotLinearizable
-lazy from gong.history import Operation, Outcome
+lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.ranks import with_distinct_ranks
 
 SHRINKING_WORK_MAX: Final = 10_000_000
@@ -214,7 +214,8 @@ def _object_of(
     operations: Iterable[Operation], found: Counterexample, model: Model
 ) -> tuple[list[Operation], Model]:
     """Return the operations on the object of the violation, and the model that reads them."""
-    ranked = with_distinct_ranks(interpreted(list(watched(operations)), model))
+    history = interpreted(History(operations=[*watched(operations)]), model)
+    ranked = with_distinct_ranks([*history.operations])
     by_index = {operation.index: operation for operation in ranked}
     model = model.reading(without_annotations(list(by_index.values()), model))
     name = model.partition(by_index[found.operation])

@@ -25,30 +25,27 @@ lazy from gong.history.columns import NUMBER, Columns
 
 
 def choose(
-    history: History | list[Operation], model: Model, meter: Meter, check: Callable[..., Verdict]
+    history: History, model: Model, meter: Meter, check: Callable[..., Verdict]
 ) -> Model | Verdict:
     """Return the model to check the history with, or the verdict if its adds returned sums."""
     if has_returned_sums(history, model):
         return _check_sums(history, model, meter, check)
-    if not isinstance(history, History):
-        return model.reading(history)
     if history.columns is not None and _are_integers(history.columns, model):
         return model
     return model.reading(history.operations)
 
 
-def has_returned_sums(history: History | list[Operation], model: Model) -> bool:
+def has_returned_sums(history: History, model: Model) -> bool:
     """Whether any add returned a number other than its own argument."""
     if type(model) is not Counter:
         return False
-    if isinstance(history, History) and (columns := history.columns) is not None:
+    if (columns := history.columns) is not None:
         if all(told & 3 != NUMBER for told in columns.answers({"add"})):
             return False
         adds = (columns.of({"add"}, each) for each in (columns.native.value, columns.native.output))
         if all(told & 3 != NUMBER or told == asked for asked, told in set(zip(*adds, strict=True))):
             return False
-    operations = history.operations if isinstance(history, History) else history
-    return any(returns_sum(operation, model) for operation in watched(operations))
+    return any(returns_sum(operation, model) for operation in watched(history.operations))
 
 
 def _are_integers(columns: Columns, model: Model) -> bool:
@@ -69,7 +66,7 @@ def returns_sum(operation: Operation, model: Model) -> bool:
 
 
 def _check_sums(
-    history: History | list[Operation], model: Model, meter: Meter, check: Callable[..., Verdict]
+    history: History, model: Model, meter: Meter, check: Callable[..., Verdict]
 ) -> Verdict:
     """Return the verdict for a history whose adds return sums. `check` checks one variant."""
     verdict = check(SilentCounter(model.initial), meter.rest())
@@ -100,9 +97,8 @@ def _contradiction(verdict: NotLinearizable) -> str:
     return f"no order explains this result: {step.text.removeprefix(THEN)}"
 
 
-def _by_sum(history: History | list[Operation], reading: SumAfter) -> list[int]:
+def _by_sum(history: History, reading: SumAfter) -> list[int]:
     """Order the operations by their sums: the only candidate if all adds are positive and return."""
-    operations = history.operations if isinstance(history, History) else history
 
     def place(operation: Operation) -> tuple[float, bool, int]:
         if operation.f == "add" and is_number(operation.output):
@@ -110,6 +106,8 @@ def _by_sum(history: History | list[Operation], reading: SumAfter) -> list[int]:
         seen = operation.output if is_number(operation.output) else 0
         return seen, operation.f != "add", operation.call
 
-    completed = [operation for operation in watched(operations) if operation.outcome is Outcome.OK]
+    completed = [
+        operation for operation in watched(history.operations) if operation.outcome is Outcome.OK
+    ]
     parts = partition(completed, reading).values()
     return merge([sorted(part, key=place) for part in parts])

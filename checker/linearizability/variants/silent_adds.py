@@ -13,18 +13,18 @@ lazy from gong.checker.model import Model
 lazy from gong.checker.models.counter import Counter
 lazy from gong.checker.models.set import AlwaysChangingSet, Set, SilentSet
 lazy from gong.checker.verdict import NotLinearizable, Verdict
-lazy from gong.history import History, Operation
+lazy from gong.history import History
 lazy from gong.history.columns import FALSE, NUMBER, TEXT, TRUE, Columns
 
 
 def choose(
-    history: History | list[Operation], model: Model, meter: Meter, check: Callable[..., Verdict]
+    history: History, model: Model, meter: Meter, check: Callable[..., Verdict]
 ) -> Model | Verdict:
     """Return `model` if the results of adds and removes are clear, and otherwise the verdict."""
-    columns = history.columns if isinstance(history, History) else None
+    columns = history.columns
     if columns is not None and _leave_nothing_open(columns, model):
         return model
-    open_ = model.reading(history.operations if isinstance(history, History) else history)
+    open_ = model.reading(history.operations)
     if open_ is model:
         return model
     verdict = check(AlwaysChangingSet(open_.initial), meter.rest())

@@ -2,6 +2,7 @@
 
 from gong.checker import Budget, Model, Verdict
 from gong.checker.budget import Meter
+from gong.checker.input.given import as_history
 from gong.checker.linearizability.engine import Progress, SweepHint, Task
 from gong.checker.stages import confirmation
 from gong.checker.stages.case import Options
@@ -19,6 +20,7 @@ def on_columns(
 ) -> Verdict | None:
     """Run these engines, or by default the model's route on columns. Return None if all decline."""
     options = Options(shrink=shrink)
+    history, _ = as_history(history)
     task, route = new_task(history, model, Meter(budget or Budget()), options)
     decision = run_plan(task, engines or route)
     if decision is None:

@@ -74,7 +74,7 @@ def test_no_response_is_silently_ignored(name: str, f: str) -> None:
             re.search(rf"{f} returned .*, expected ", _said(history, name, "auto")) is not None
         )
         is_used = model.action(history[0]) != model.action(plain[0]) or has_returned_sums(
-            history, model
+            History(operations=history), model
         )
         is_named = any("ignores this result" in w for w in lint(History(operations=history), model))
         if type(output) is type(argument) or not says_nothing:

@@ -161,9 +161,9 @@ def test_a_foreign_release_is_doubted_without_checking_the_rest_again(monkeypatc
     history = gong.load(io.BytesIO(text_of(*turns).encode()))
     lengths, recheck = [], readings.recheck
 
-    def counted(operations, *rest):
-        lengths.append(len(operations))
-        return recheck(operations, *rest)
+    def counted(part, *rest):
+        lengths.append(len(part.operations))
+        return recheck(part, *rest)
 
     monkeypatch.setattr(readings, "recheck", counted)
     assert [each.kind for each in gong.check(history, "mutex").doubts] == ["foreign release"]

@@ -120,7 +120,7 @@ def test_violations_on_unique_values_are_certified_among_repeated_values() -> No
             if model.name == "kv" and line["f"] == "write" and rng.random() < 0.4:
                 line |= {"f": "delete", "value": None}
         everything = list(columns_of(lines).operations)
-        columns = columns_for(everything, model)
+        columns = columns_for(History(operations=everything), model)
         if columns is None or not any(o.outcome is Outcome.OK for o in everything):
             continue
         verdict = on_columns(everything, model, "zones", "contradiction")
