@@ -173,7 +173,8 @@ class RestOfHistory:
                 return
             self._work += max(len(remaining), _WORK_OF_A_CHECK)
             may_go_on = guarantee == "linearizable" and self._work <= _WORK_MAX
-            if not (may_go_on and (fewer := self._without(culprit, cited, remaining))):
+            blamed = remaining[found.culprit]
+            if not (may_go_on and (fewer := self._without(blamed, cited, remaining))):
                 break
             remaining = fewer
         # The checker need not have named the first violation.
@@ -190,7 +191,7 @@ class RestOfHistory:
     ) -> list[Operation] | None:
         """Remove the results that are wrong in the same way as the culprit's, if that is possible.
 
-        A cas becomes a plain write, because later operations depend on its effect.
+        A cas that may have written becomes a plain write, because later operations depend on its effect.
         """
         is_plain = holds_values(self.model) and not traits_of(self.model).has_versions
         if not is_plain or any(each.f == "append" for each in part):
@@ -207,6 +208,7 @@ class RestOfHistory:
         kept = []
         for each in part:
             is_cas = each.f == "cas" and each.outcome is not Outcome.FAILED
+            is_cas = is_cas and register.changes(each)
             found = token(each.value[0]) if is_cas else register.found(each)
             if found != value or not since <= each.call_time < until:
                 kept.append(each)

@@ -58,6 +58,8 @@ def guarantees(workload):
     """Return the guarantees that a healthy system has, besides the model's default."""
     if workload.startswith("txn-"):
         return LEVELS
+    if workload == "mvcc-kv":
+        return "serializable", "strict-serializable"
     if workload in REGISTERS:
         return "linearizable", "sequential", "causal", "mdl"
     return () if workload in WEAK else ("linearizable", "sequential")
@@ -118,6 +120,7 @@ def _etcd(random):
 
 def _store(random):
     kinds = PROCESS_FAULTS + LINK_FAULTS + LEADER_FAULTS + DISK_FAULTS
+    kinds = [kind for kind in kinds if kind != "terminate"]  # its nodes can only be killed
     options = {"nodes": 3, "faults": _faults(random, kinds, "all", "swarm")}
     options["protocol"] = random.choice(("multipaxos", "multipaxos", "mdl", "epaxos", "spaxos"))
     options["shards"] = random.choice((1, 1, 2))

@@ -158,6 +158,9 @@ def _overwritten(register: _Register, culprit: Operation) -> Finding | None:
     by = _replacement(register, -inf if sure is None else end(sure), culprit)
     if by is None:
         return None
+    # A read that is wrong by itself is no evidence against a cas.
+    if culprit.f == "cas" and by in register.other_reads and (wrong_read := diagnose(case, by)):
+        return wrong_read
     return findings.Overwritten(
         case.mention(culprit),
         register.value,
