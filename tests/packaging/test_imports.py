@@ -54,6 +54,23 @@ def test_checking_a_small_register_imports_no_engines_or_heavy_modules(tmp_path:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("words", ["run -h", "search -h", "list models", "kv get -h"])
+def test_a_text_is_printed_without_trio(words: str) -> None:
+    assert "trio" not in imported_by(f"from gong.harness.cli import main; main({words.split()})")
+
+
+@pytest.mark.slow
+def test_a_violation_is_explained_if_all_imports_are_lazy(tmp_path: Path) -> None:
+    history = tmp_path / "history.jsonl"
+    history.write_text(HISTORY.replace('"read",  "value": "blue"', '"read", "value": null'))
+    python = [sys.executable, "-X", "lazy_imports=all"]
+    command = [*python, "-m", "gong", "check", str(history), "--model", "register"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert "Stale read" in done.stdout
+
+
+@pytest.mark.slow
 def test_a_run_of_replicas_imports_no_optional_area(tmp_path: Path) -> None:
     arguments = ["run", "--faults", "none", "--time-limit", "2", "--out", str(tmp_path)]
     loaded = imported_by(

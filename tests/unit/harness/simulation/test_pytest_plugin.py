@@ -400,6 +400,30 @@ def test_a_suite_that_does_not_use_gong_imports_nothing_of_it(pytester: pytest.P
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.slow
+def test_pytest_does_not_compile_gong_anew(pytester: pytest.Pytester) -> None:
+    pytester.makeconftest(
+        """
+        import pytest
+
+        pytest.register_assert_rewrite("gong.history")  # as it does for the package of a plugin
+        """
+    )
+    pytester.makepyfile(
+        """
+        import gong.history.pairing
+
+        def test_it():
+            assert "@pytest_ar" in globals()
+            assert "@pytest_ar" not in vars(gong.history.pairing)
+        """
+    )
+    only_ours = ("--disable-plugin-autoload", "-p", "gong.harness.simulation.pytest_plugin")
+    command = [sys.executable, "-m", "pytest", "-q", *PLUGIN, *only_ours]
+    done = subprocess.run(command, cwd=pytester.path, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout
+
+
 def test_a_test_that_is_repeated_begins_a_new_history(suite: pytest.Pytester) -> None:
     """As plugins do it that run a failed test once more."""
     suite.makeconftest(
