@@ -11,12 +11,13 @@ If gong was built without a compiler, the Python readers read everything.
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from importlib.util import find_spec
+from itertools import repeat
 from typing import TYPE_CHECKING, BinaryIO, Final, overload
 
 import msgspec
 from msgspec.structs import replace
 
-from gong.history.columns import TEXT, Columns
+from gong.history.columns import NOWHERE, OUTCOMES, TEXT, Columns
 from gong.history.operation import Operation
 lazy from gong.history._native import Reader
 lazy from gong.history.errors import HistoryError
@@ -108,6 +109,41 @@ def in_call_order(
     renumbered = [replace(light[old], index=new) for new, old in enumerate(order)]
     native = _columns_of(renumbered, undecoded.encode, is_over)
     return _Reordered(operations, order), None if native is None else Columns(native)
+
+
+def preceded_by(
+    columns: Columns, earlier: Sequence[Operation], watch: Watch, is_over: Callable[[], bool]
+) -> Columns | None:
+    """Return new columns, in which the `earlier` operations run one by one before all others.
+
+    Their rows come last, so that the others keep their indices. The columns have ranks instead of
+    times, and only the fields that a model reads. They are `None` as they are for `columns_of`.
+    """
+    undecoded, native, shift = _Undecoded(columns.native), columns.native, 2 * len(earlier)
+    calls, returns, _ = columns.points
+
+    def values(column: Sequence[int] | None) -> Iterator[Value]:
+        return repeat(None) if column is None else map(undecoded.value, column)
+
+    rows = zip(
+        range(len(columns)), map(native.names.__getitem__, native.f), values(native.key),
+        values(native.value), values(native.output), values(native.session),
+        map(OUTCOMES.__getitem__, native.outcome), calls, returns, strict=False,
+    )  # fmt: skip
+    operations = [
+        Operation(
+            index=index, process=0, f=f, key=key, value=value, output=output, session=session,
+            outcome=outcome, call=call + shift, return_=None if end == NOWHERE else end + shift,
+            call_time=0, return_time=None,
+        )
+        for index, f, key, value, output, session, outcome, call, end in watch(rows)
+    ]  # fmt: skip
+    operations += (
+        replace(one, index=len(columns) + at, call=2 * at, return_=2 * at + 1)
+        for at, one in enumerate(earlier)
+    )
+    extended = _columns_of(operations, undecoded.encode, is_over)
+    return None if extended is None else Columns(extended)
 
 
 def start_of(file: BinaryIO) -> int | None:

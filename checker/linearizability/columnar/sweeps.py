@@ -5,11 +5,16 @@ and where it finds no order it leaves a hint for `gong.checker.linearizability.e
 `docs/internals/engines.md` explains the algorithms.
 """
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from gong.checker.linearizability.columnar.operations import IS_NATIVE, NativeHistory, NativeOrder
 lazy from gong.checker.budget import Meter
 lazy from gong.checker.limits import LimitReached, Watch, check_limits, limited
+lazy from gong.checker.linearizability.columnar.initial_states import (
+    SweptAfterPrelude,
+    sweep_from_initial,
+)
 lazy from gong.checker.linearizability.engine import HistoryAccepted, Progress, Task
 lazy from gong.checker.model import Model
 lazy from gong.checker.verdict import Statistics
@@ -35,16 +40,21 @@ def run(task: Task) -> HistoryAccepted | Progress:
     return Progress(order=order, left=left, statistics=statistics, stuck=swept)
 
 
-def sweep_all(columns: Columns, model: Model, meter: Meter) -> Swept | None:
-    """Run the sweeps. Return None if they reach a limit, or do not support the history or the initial state."""
-    if model.initial != type(model).initial:
-        return None
+def sweep_all(columns: Columns, model: Model, meter: Meter) -> Swept | SweptAfterPrelude | None:
+    """Run the sweeps. Return None if they reach a limit, or if the history or the initial state is not plain."""
     if not set(columns.native.names) <= set(model.operations):
         return None
     check_limits()
     try:
-        with limited(meter), Watch() as watch:
-            return sweep(NativeHistory(columns, model), NARROW_ABOVE, watch)
+        with limited(meter):
+            if model.initial == type(model).initial:
+                return _sweep(columns, model)
+            return sweep_from_initial(columns, model, partial(_sweep, model=model))
     except LimitReached:
         check_limits()
         return None  # the sweep has freed its memory, and another engine may need less
+
+
+def _sweep(columns: Columns, model: Model) -> Swept | None:
+    with Watch() as watch:
+        return sweep(NativeHistory(columns, model), NARROW_ABOVE, watch)
