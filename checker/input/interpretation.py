@@ -10,7 +10,7 @@ import dataclasses
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Final
 from weakref import WeakKeyDictionary
 
@@ -48,9 +48,12 @@ class Interpreter:
 
     def __init__(self, model: Model) -> None:
         self._exact = frozenset(model.operations)
-        self._spellings = [(fold, _by(fold, self._exact)) for fold in (str.lower, _joined)]
         # A user's model may reject a null result, for example that of a blocking queue.
         self._takes = TAKES & self._exact if traits_of(model).is_collection else frozenset()
+
+    @cached_property
+    def _spellings(self) -> list[tuple[Callable[[str], str], dict[str, str]]]:
+        return [(fold, _by(fold, self._exact)) for fold in (str.lower, _joined)]
 
     def name(self, f: str) -> str:
         """The model's spelling of `f`, if exactly one operation differs only in case or separators."""
