@@ -229,12 +229,15 @@ class System(adapters.System):
         return Client([each.address(_SENTINEL) for each in (node, *node.others)], ways, nodes)
 
     def is_healthy(self, node: Node) -> bool:
-        """Return whether the server is a connected replica, or the master its sentinel names."""
+        """Return whether the server is a connected replica, or the master that the sentinels name."""
         # The sentinel of a replica must respond too, because it may start later than its server.
         role, master = _role(node), find_master([node.address(_SENTINEL)])
         if role[0] != "master":
             return bool(role[3] == "connected")
-        return master in (node.address(), None)
+        # A master that was replaced while it was down restarts as a master, and its own sentinel
+        # agrees at first. The others demote it after about ten seconds.
+        dissent = sum(_names_another(each, node) for each in node.others)
+        return master in (node.address(), None) and 2 * dissent < len(node.all)
 
     def leads(self, node: Node) -> bool:
         """Return whether the server believes that it is the master."""
@@ -276,6 +279,14 @@ def _discovery_problem(sentinel: Connection, count: int) -> str:
     said = ask(sentinel, "SENTINEL", "MASTER", _MASTER)
     known = int(dict(zip(said[::2], said[1::2], strict=True))["num-other-sentinels"])
     return "" if known == count - 1 else f"a sentinel has found {known} of the {count - 1} others"
+
+
+def _names_another(sentinel: Node, master: Node) -> bool:
+    """Return whether a node's sentinel responds, and knows another server as the master."""
+    try:
+        return find_master([sentinel.address(_SENTINEL)]) not in (master.address(), None)
+    except Unreachable:
+        return False
 
 
 def find_server() -> str | None:

@@ -1,6 +1,7 @@
 """Work out from the answers of an adapter's `leads` which node leads each shard.
 
-A node that is cut off may still claim to lead, so the latest claim for a shard counts. An adapter that
+A node that is cut off may still claim to lead, so the latest claim for a shard counts. But a leader
+that restarts may only remember its role, so it displaces no successor with that claim. An adapter that
 returns booleans names no shards. gong then takes the nodes that claim to lead together before the first
 fault for the leaders of as many shards, and numbers those `#1`, `#2` and so on.
 
@@ -92,6 +93,10 @@ class Leaders:
         """The current claims by their nodes and shards, in the order in which they began."""
         self._silent: set[int] = set()
         """The nodes whose last answer is missing. Their claims stand."""
+        self._terms: dict[tuple[int, str], Term | None] = {}
+        """The term of each node's latest claim for each shard."""
+        self._remembered: set[tuple[int, str]] = set()
+        """The claims with which nodes went down, until they deny them, or lead again."""
         self._shards: list[_Shard] = []
         self._may_count = may_be_several
         self.shards: list[str] = []
@@ -105,14 +110,24 @@ class Leaders:
         """Note that faults have begun. From now on, a further claim reveals no further shard."""
         self._may_count = False
 
-    def update(self, answers: Mapping[int, Led | None], *, down: Collection[int] = ()) -> None:
+    def update(
+        self,
+        answers: Mapping[int, Led | None],
+        *,
+        down: Collection[int] = (),
+        starting: Collection[int] = (),
+    ) -> None:
         """Take the answers of one poll, with None for a node that has given none.
 
-        A node that is neither in `answers` nor `down` was not asked.
+        A node that is neither in `answers` nor `down` was not asked. An adapter may deny the lead of a
+        node that is `starting` only because it cannot reach that node yet.
         """
         self._polls += 1
         is_first = not self._unnamed()
+        self._remembered.update(key for key in self._claims if key[0] in down)
         for node, led in {**answers, **dict.fromkeys(down, ())}.items():
+            if led is not None and node not in down:
+                self._note_changed_roles(node, led, is_starting=node in starting)
             self._note_answer(node, led)
         for shard in self._shards:
             if not shard.ended and self._claims.get(shard.claim[:2]) != shard.claim:
@@ -131,8 +146,20 @@ class Leaders:
         by_name = self._by_name()
         self.shards = [*by_name]
         self.current = {name: each.claim for name, each in by_name.items() if self._is_led(each)}
-        claims = [*self.current.values(), *reversed(self._waiting())]
+        self._remembered.difference_update(claim[:2] for claim in self.current.values())
+        rivals = self._rivals() if self.is_complete else self._waiting()
+        claims = [*self.current.values(), *reversed(rivals)]
         self.claimants = [*dict.fromkeys(claim.node for claim in claims)]
+
+    def _note_changed_roles(self, node: int, led: Led, *, is_starting: bool) -> None:
+        """Forget what a node may have remembered, once it has denied that or has won another term."""
+        for shard in led:
+            term = led[shard] if isinstance(led, Mapping) else None
+            if self._terms.get((node, shard)) != term:
+                self._terms[node, shard] = term
+                self._remembered.discard((node, shard))
+        if not is_starting:
+            self._remembered = {key for key in self._remembered if key[0] != node or key[1] in led}
 
     def _note_answer(self, node: int, led: Led | None) -> None:
         if led is None:
@@ -147,6 +174,7 @@ class Leaders:
     def _place(self, claim: Claim, *, is_first: bool) -> None:
         """Give a shard to a claim that has none, if there is one for it."""
         is_new = claim.since == self._polls
+        may_displace = is_new and claim[:2] not in self._remembered
         shards = [each for each in self._shards if each.claim.shard == claim.shard]
         if is_new:
             vacant = [each for each in shards if not self._is_led(each)]
@@ -159,7 +187,7 @@ class Leaders:
             # One poll is not atomic, so it may show both the old and the new leader of one shard.
             if not shards or is_first or not is_new:
                 self._shards.append(_Shard(claim))
-        elif is_new and len(shards) == 1 and shards[0].claim.since < claim.since:
+        elif may_displace and len(shards) == 1 and shards[0].claim.since < claim.since:
             shards[0].give_to(claim)
 
     def _unnamed(self) -> list[_Shard]:
@@ -173,6 +201,10 @@ class Leaders:
         placed = {shard.claim for shard in self._shards}
         claims = self._claims.values()
         return [each for each in claims if each not in placed and each.node not in self._silent]
+
+    def _rivals(self) -> list[Claim]:
+        """Return those of them that may have come from an election."""
+        return [each for each in self._waiting() if each[:2] not in self._remembered]
 
     def _by_name(self) -> dict[str, _Shard]:
         named = {each.claim.shard: each for each in self._shards}
@@ -220,7 +252,7 @@ class Leaders:
                 return any(claim.node not in nodes for claim in self.current.values())
             # Without names, a successor gets no shard while an isolated leader still claims it.
             rivals = Counter(
-                c.shard for c in self._waiting() if c.since > now and c.node not in nodes
+                c.shard for c in self._rivals() if c.since > now and c.node not in nodes
             )
             return Counter(each.claim.shard for each in lost if each.claim.node in nodes) <= rivals
 

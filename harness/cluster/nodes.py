@@ -180,7 +180,7 @@ class SystemCluster(Supervisor):
     def has_leaders(self) -> bool:
         """Whether gong can tell which node leads. Maelstrom nodes must have shown a leader first."""
         if self.sole_writer is not None:
-            return True
+            return not self.sole_writer.is_withdrawn
         traffic = traffic_of(self.network)
         return self.system.implements("leads") and (traffic is None or traffic.has_leaders)
 
@@ -501,12 +501,13 @@ class SystemCluster(Supervisor):
         down = [n for n, m in members if not (m.is_up and self.has_leaders)]
         paused = [n for n, m in members if m.is_paused]
         running = [n for n in self.nodes if n not in down and n not in paused]
+        starting = [n for n, m in members if m.is_starting]
         asked_at = trio.current_time()
         answers = await _ask_each([n for n in running if n in asked], self._led_by)
         if asked_at >= self.asked_at:  # otherwise a later question has overtaken this one
             down += [n for n in running if not self.is_up(n)]  # it was killed while gong asked
             # A paused leader keeps its claim, because it is not a new leader when it resumes.
-            self.known_leaders.update(answers | dict.fromkeys(paused), down=down)
+            self.known_leaders.update(answers | dict.fromkeys(paused), down=down, starting=starting)
             if traffic_of(self.network) is None:  # the claims of Maelstrom nodes are gong's guesses
                 claims = answers | dict.fromkeys([*paused, *down])
                 named = {self._members[node].name: each for node, each in claims.items()}
@@ -594,13 +595,16 @@ class SystemCluster(Supervisor):
         known = self.known_leaders
         has_successors = known.succession(nodes)
 
+        def is_over(_: object) -> bool:
+            return has_successors() or (self.sole_writer is not None and not self.has_leaders)
+
         async def wait_successors() -> None:
             with polling(self.logs, _PAUSE_S) as pauses:
                 while not self.has_leaders or len(nodes) == len(self.nodes):
                     if len(await self.healthy()) == sum(map(self.is_up, self.nodes)):
                         return
                     await pauses.pause()
-            await wait_leaders(self, lambda _: has_successors(), pause_s=_PAUSE_S)
+            await wait_leaders(self, is_over, pause_s=_PAUSE_S)
 
         shards = known.shards_of(nodes) if len(known.shards) > 1 else ()
         return Leadership(
@@ -608,6 +612,7 @@ class SystemCluster(Supervisor):
         )
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
+        self._members[node].is_starting = True
         try:
             await self._wait_ready_and_noticed(node, grace_s)
         except StartError:
@@ -615,6 +620,8 @@ class SystemCluster(Supervisor):
                 raise
             self._end_orphans(node)  # they may hold a lock that the server needs
             await self.start(node, grace_s=grace_s)
+        finally:
+            self._members[node].is_starting = False
 
     async def _wait_ready_and_noticed(self, node: int, grace_s: float) -> None:
         """Wait once more if a peer did not know of the node's power cut when the node started.

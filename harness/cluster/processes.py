@@ -62,6 +62,8 @@ class Member:
     server: Server
     is_up: bool = False
     is_paused: bool = False
+    is_starting: bool = False
+    """Whether gong is waiting for an adapter to call the node healthy."""
     was_launched: bool = False
     ends: int = 0
     """The number of times that gong has ended the server."""

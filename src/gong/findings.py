@@ -219,6 +219,8 @@ class Kind(StrEnum):
         "The kind of fault, `the maintenance NAME`, or what was out of reach",
     )
     """A fault or an admin operation did not happen, or had no effect."""
+    UNKNOWN_LEADER = "unknown leader", _RUN | Column.NO_EXAMPLE
+    """A fault needs the leader, the adapter has no `leads`, and several nodes acknowledge writes."""
     UNUSED_ROLE = "unused role", _RUN, "The role"
     """No service has connected to a role of the application."""
     UNTRIED_CALLS = "untried calls", _RUN

@@ -57,6 +57,8 @@ class Trials:
         self._on_leaders = [
             k for k in required if k in self._named and kinds[k].role is Role.LEADER
         ]
+        self._is_first = bool(timed) and all(fault.trial for fault in timed)
+        """Whether no timetable precedes the trials."""
         self._repeated = [fault for fault in plan if fault.trial == "repeated"]
         self._is_planned = any(fault.trial for fault in plan)
         self._extends_load = progress.extends_load and bool(self._is_planned or self._on_leaders)
@@ -66,10 +68,13 @@ class Trials:
         """No trial starts after this time. A time limit also ends the trial in progress."""
 
     async def survey(self) -> None:
-        """Find out, just before the first fault, which nodes serve writes as followers."""
-        if not (self._is_planned or self._extends_load):
-            return
-        await trio.sleep(max(self._first_s - _GAP_S, 0))
+        """Look at the followers just before a timetable's first fault, if trials may follow."""
+        if (self._is_planned or self._extends_load) and not self._is_first:
+            await trio.sleep(max(self._first_s - _GAP_S, 0))
+            await self._survey()
+
+    async def _survey(self) -> None:
+        """Find out which nodes serve writes as followers. This takes at most `_GAP_S`."""
         target, served = self._target, list[int]()
 
         async def ask(node: int) -> None:
@@ -78,10 +83,13 @@ class Trials:
 
         nodes = target.hosts[: target.clients]  # the others have no clients
         followers = {node for node in nodes if not self._leads(node)}
+        is_leader_known = any(map(self._leads, target.hosts))
         with trio.move_on_after(_GAP_S):
             async with trio.open_nursery() as asking:
                 for node in nodes:
                     asking.start_soon(ask, node)
+        if len(served) == 1 and not is_leader_known:
+            return  # that node may be the leader, which gong had not guessed yet
         # If only some followers serve, they may be routers, and an old leader may never serve again.
         all_serve = bool(followers) and followers.issubset(served)
         self._serving = sorted(served if all_serve else followers.intersection(served))
@@ -93,6 +101,10 @@ class Trials:
         has_overtime = self._extends_load and end > began  # otherwise no request has succeeded
         self.end = end + _OVERTIME_MAX_S if has_overtime else end
         last, stats = self.end - _LENGTH_MIN_S, self._target.fault_stats
+        if self._is_first and began + self._first_s < last:
+            if (delay_s := await self._prepare(began + self._first_s, last)) is None:
+                return
+            end += delay_s
         needs_rest = bool(stats.faults)
         for fault in self._turns(min(end, last)):
             if needs_rest and not await self._rest():
@@ -105,6 +117,23 @@ class Trials:
             await inject(fault)
             if not await self._rest():
                 return
+
+    async def _prepare(self, due: float, last: float) -> float | None:
+        """Wait until the first trial may start. Return how late that is, or None if it never may."""
+        began = trio.current_time()
+        if absent := await self._wait_whole(min(began + _REJOIN_MAX_S, last), "become healthy"):
+            why = (
+                f"{self._names(absent[:1])} was not healthy in the first "
+                f"{trio.current_time() - began:.0f} s of the load; look at its log, and at the "
+                "adapter's `is_healthy`"
+            )
+            self._target.fault_stats.not_injected |= dict.fromkeys(self._named, why)
+            return None
+        start = max(due, trio.current_time() + min(_GAP_S, self._first_s))
+        await trio.sleep_until(min(start - _GAP_S, last))
+        await self._survey()
+        await trio.sleep_until(min(start, last))
+        return start - due
 
     async def hold(
         self, target: Target, fault: ActiveFault, as_planned: Callable[[], Awaitable[None]]
@@ -158,7 +187,9 @@ class Trials:
     def _kinds_lacking(self) -> list[str]:
         """Return the named faults on the leader that need another trial."""
         faults = self._target.fault_stats.faults
-        if not (self._extends_load and faults):
+        cluster = self._target.cluster
+        has_leaders = not isinstance(cluster, SystemCluster) or cluster.has_leaders
+        if not (self._extends_load and faults and has_leaders):
             return []
 
         def is_lacking(kind: str) -> bool:
@@ -180,17 +211,8 @@ class Trials:
 
     async def _rest(self) -> bool:
         """Let the cluster become whole, and serve for a moment. Return False if a node stays out."""
-        out = [*self._target.hosts]
         with trio.move_on_at(self._end_of_share()):
-            with trio.move_on_after(_REJOIN_MAX_S) as rejoining:
-                while out:
-                    if await self._has_rejoined(out[0]):
-                        del out[0]
-                    else:
-                        self._note_wait(f"{self._names(out[:1])} to rejoin")
-                        await trio.sleep(_LOOK_AGAIN_S)
-            self._note_wait("")
-            if rejoining.cancelled_caught:
+            if out := await self._wait_whole(trio.current_time() + _REJOIN_MAX_S, "rejoin"):
                 self._target.fault_stats.caveats[NOT_REJOINED] = (
                     f"{self._names(out[:1])} had not rejoined {_REJOIN_MAX_S:.0f} s after a fault "
                     "was healed, so gong injected no further faults; look at its log"
@@ -199,6 +221,19 @@ class Trials:
             await trio.sleep(_GAP_S)
         self._note_wait("")
         return True
+
+    async def _wait_whole(self, deadline: float, verb: str) -> list[int]:
+        """Wait for each node in turn, and return those that remain at the deadline."""
+        out = [*self._target.hosts]
+        with trio.move_on_at(deadline):
+            while out:
+                if await self._has_rejoined(out[0]):
+                    del out[0]
+                else:
+                    self._note_wait(f"{self._names(out[:1])} to {verb}")
+                    await trio.sleep(_LOOK_AGAIN_S)
+        self._note_wait("")
+        return out
 
     async def _has_rejoined(self, node: int) -> bool:
         cluster = self._target.cluster

@@ -172,7 +172,7 @@ class Adapted(SystemFactory):
             lacks[Need.VERSIONS] = "the adapter must name an old and a new version in `versions`"
         if not (adapter.implements("remove_node") and adapter.implements("add_node")):
             lacks[Need.MEMBERSHIP] = "the adapter must implement `remove_node` and `add_node`"
-        if not (adapter.implements("leads") or self._infers_leader(options)):
+        if not (adapter.implements("leads") or self._faults_on_guessed_leader(options)):
             lacks[Need.LEADER] = _NO_LEADS
         if adapter.implements("streams"):
             lacks[Need.CHILDREN] = f"the nodes of {options.system} are killed as a whole; use kill"
@@ -190,13 +190,13 @@ class Adapted(SystemFactory):
             lacks[Need.CLOCK] = "gong can set the clocks of containers only in virtual time"
         return lacks if isinstance(adapter, WithMessages) else lacks | {Need.MESSAGES: NO_MESSAGES}
 
-    def _infers_leader(self, options: RunOptions) -> bool:
-        """Return whether the test says that there is a leader, by naming a fault that needs one."""
+    def _faults_on_guessed_leader(self, options: RunOptions) -> list[str]:
+        """Return the named faults that need a leader, if the user's adapter has no `leads`."""
         if self.adapter.implements("leads") or not is_users(type(self.adapter)):
-            return False
+            return []
         kinds = registry_for(options, self.test.own_faults, self.topology)
-        named = [kinds[name] for name in options.named_faults if name in kinds]
-        return any(why_not(kind, {Need.LEADER: _NO_LEADS}) for kind in named)
+        named = [name for name in options.named_faults if name in kinds]
+        return [name for name in named if why_not(kinds[name], {Need.LEADER: _NO_LEADS})]
 
     def _lacks_here(self, options: RunOptions, wanted: Kind | None) -> Lacks:
         adapter = self.adapter
@@ -260,8 +260,9 @@ class Adapted(SystemFactory):
             cluster.on_environment = lambda given: self._secrets.add(
                 self._secrets_among(given.items(), options)
             )
-            if self._infers_leader(options):
-                cluster.sole_writer = SoleWriter([node.name for node in cluster.places])
+            if faults := self._faults_on_guessed_leader(options):
+                names = [node.name for node in cluster.places]
+                cluster.sole_writer = SoleWriter(names, faults=faults)
             yield self._running(cluster, context)
 
     def secrets(self, options: RunOptions) -> Secrets:

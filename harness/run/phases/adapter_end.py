@@ -21,7 +21,7 @@ def collect_ends(
     remarks.note(*cluster.restart_notes())
     remarks.hint(*cluster.forced_stops.values(), *cluster.start_hints, *cluster.unread_assertions())
     if cluster.sole_writer is not None and has_loaded:
-        remarks.hint(*cluster.sole_writer.hints())
+        remarks.findings += cluster.sole_writer.findings()
     remarks.add_problems(cluster.hook_errors)  # --keep gives its verdict now
     return Ends(
         unexpected_ends=[*cluster.unexpected_ends, *cluster.system.complaints()],

@@ -32,8 +32,9 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
     """Record the leader changes during the block, if gong can tell which node leads."""
     if not cluster.has_leaders:
         context.progress.leader = ""
+    may_have_leaders = cluster.has_leaders or cluster.system.implements("leads")
     async with trio.open_nursery() as watching:
-        if cluster.has_leaders or cluster.system.implements("leads"):
+        if may_have_leaders:
             watching.start_soon(_record, cluster, context)
             watching.start_soon(_note_first_fault, cluster, context)
             watching.start_soon(
@@ -41,9 +42,10 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
             )
         yield
         watching.cancel_scope.cancel()
-    # Later messages may have refuted what earlier ones suggested.
-    if cluster.system.implements("leads") and not cluster.has_leaders:
+    # Later messages or writes may have refuted what earlier ones suggested.
+    if may_have_leaders and not cluster.has_leaders:
         context.recorder.annotate("nemesis", NO_LEADERS)
+        context.fault_stats.kills.clear()
 
 
 async def note_replicas(cluster: SystemCluster, context: RunContext) -> None:

@@ -108,3 +108,22 @@ def test_a_replica_is_not_healthy_before_its_sentinel_listens(monkeypatch):
     monkeypatch.setattr(redis_sentinel, "find_master", refuse)
     with pytest.raises(Unreachable):
         redis_sentinel.System().is_healthy(Mock())
+
+
+@pytest.mark.parametrize(
+    ("named", "is_healthy"), [("111", True), ("122", False), ("112", True), ("1--", True)]
+)
+def test_a_master_that_most_sentinels_have_replaced_is_not_healthy(
+    monkeypatch, tmp_path, named, is_healthy
+):
+    nodes = nodes_below(tmp_path)
+    masters = {node.address("sentinel"): each for node, each in zip(nodes, named, strict=True)}
+
+    def find_master(sentinels):
+        if (number := masters[sentinels[0]]) == "-":
+            raise Unreachable("no sentinel responds")
+        return nodes[int(number) - 1].address()
+
+    monkeypatch.setattr(redis_sentinel, "_role", lambda _: ["master", 0, []])
+    monkeypatch.setattr(redis_sentinel, "find_master", find_master)
+    assert redis_sentinel.System().is_healthy(nodes[0]) is is_healthy

@@ -2,7 +2,8 @@
 
 import pytest
 
-from gong.harness.cluster.leaders import Leaders, led_shards
+from gong.harness.cluster.interface import Term
+from gong.harness.cluster.leaders import Leaders, claims_in, led_shards
 
 YES, NO = ("",), ()
 
@@ -57,6 +58,40 @@ def test_a_stale_leader_does_not_succeed_its_killed_successor(led):
     assert not has_successor()
     leaders.update({1: NO, 3: led})
     assert has_successor()
+
+
+def after_a_failover(old, new):
+    leaders = leaders_after_faults_began({1: old, 2: NO})
+    leaders.update({2: new}, down=[1])
+    return leaders
+
+
+@pytest.mark.parametrize("led", [YES, ("a",), claims_in(Term(7))])
+@pytest.mark.parametrize("while_starting", [None, NO])
+def test_a_restarted_leader_that_remembers_its_role_does_not_displace_its_successor(
+    led, while_starting
+):
+    leaders = after_a_failover(led, led)
+    has_successor = leaders.succession([2])
+    leaders.update({1: while_starting, 2: led}, starting=[1])
+    leaders.update({1: led, 2: led})
+    assert ([*nodes(leaders).values()], leaders.claimants, has_successor()) == ([2], [2], False)
+    leaders.update({1: led, 2: NO})
+    assert ([*nodes(leaders).values()], has_successor()) == ([1], True)
+
+
+def test_a_restarted_leader_may_win_an_election_against_an_isolated_successor():
+    leaders = after_a_failover(YES, YES)
+    leaders.update({1: NO, 2: YES})
+    leaders.update({1: YES, 2: YES})
+    assert nodes(leaders) == {"": 1}
+
+
+def test_another_term_shows_that_a_restarted_leader_has_won_an_election():
+    first, second, third = (claims_in(Term(number)) for number in (1, 2, 3))
+    leaders = after_a_failover(first, second)
+    leaders.update({1: third, 2: second}, starting=[1])
+    assert nodes(leaders) == {"": 1}
 
 
 def test_a_numbered_shard_passes_on_when_its_isolated_leader_resigns():

@@ -3,8 +3,10 @@
 import re
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+import trio
 
 from gong.harness.planning.faults import plan_for
 from gong.harness.planning.options import RunOptions
@@ -21,7 +23,7 @@ from gong.harness.stats.terminal import lines_of
 from gong.history import load
 from tests.support.harness import sharded_runs
 from tests.support.harness.prepared import prepared
-from tests.support.harness.routed_cluster import RoutedTruth
+from tests.support.harness.routed_cluster import Routed, RoutedTruth
 
 slow = pytest.mark.slow
 HEALTHY = RoutedTruth(replicas=((1, 2, 3),), clients="forwarded", election_s=1)
@@ -123,6 +125,33 @@ def test_a_node_that_does_not_rejoin_ends_the_trials(run):
     result = run(replace(HEALTHY, rejoin_s=70), rate=2)
     assert outcomes(result) == ["served"]
     assert any("n1 had not rejoined 60 s after" in each for each in result.warnings)
+
+
+class Replicating(Routed):
+    """The nodes are unhealthy for a while after `begin`, although they serve."""
+
+    whole_after_s, whole_at = 8, 0
+
+    async def begin(self, nodes):
+        self.whole_at = trio.current_time() + self.whole_after_s
+
+    async def is_healthy(self, node):
+        return trio.current_time() >= self.whole_at and await super().is_healthy(node)
+
+
+@slow
+@pytest.mark.parametrize("given", [{}, {"extends_load": False, "time_limit_s": 14}])
+def test_the_first_trial_waits_until_each_node_is_healthy(run, given):
+    result = run(SimpleNamespace(system=lambda: Replicating(HEALTHY)), rate=3, **given)
+    assert (result.outcome, outcomes(result)[0]) == ("passed", "served")
+    assert 8 < result.fault_times[0].start_s < 10
+
+
+@slow
+def test_no_trial_hits_a_cluster_that_is_not_healthy_within_the_time_limit(run):
+    result = run(SimpleNamespace(system=lambda: Replicating(HEALTHY)), extends_load=False)
+    assert (result.outcome, result.faults) == ("undecided", {})
+    assert "kill-leader was never injected; n1 was not healthy in the first 6 s" in result.reason
 
 
 @slow
