@@ -111,7 +111,8 @@ def upgraded_result(stored: Mapping[str, Any]) -> Json:
         result["findings"] = [_failure(stored)]
     if isinstance(findings := result.get("findings", []), list) and (more := [*_remarks(result)]):
         result["findings"] = [*findings, *more]
-    for name, upgraded in (("errors", _with_label), ("anomalies", _with_summary)):
+    of_items = {"errors": _with_label, "anomalies": _with_summary, "failovers": _with_first_write}
+    for name, upgraded in of_items.items():
         if isinstance(items := result.get(name), list):
             result[name] = [upgraded(each) if isinstance(each, dict) else each for each in items]
     if isinstance(choices := result.get("choices"), dict):
@@ -171,6 +172,13 @@ def _items(stored: Json, name: str, kind: type) -> list[Any]:
 def _with_label(errors: Json) -> Json:
     """A group of errors used to have only its first message."""
     return errors if errors.get("label") else errors | {"label": errors.get("message", "")}
+
+
+def _with_first_write(failover: Json) -> Json:
+    """Up to 0.11.0, only a missing failover had `first_write_s`."""
+    if failover.get("outcome") != "served" or failover.get("reason"):
+        return failover
+    return failover | {"first_write_s": failover.get("seconds")}
 
 
 def _with_summary(anomaly: Json) -> Json:

@@ -1,6 +1,7 @@
 """Lay out failovers for the summary of a run, `gong stats` and the report."""
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from gong.harness.formatting.text import name_text
@@ -19,7 +20,7 @@ _MEANINGS: Final = (
         "election",
         "The time from the fault's start until gong saw the new leader, or that node served.",
     ),
-    ("service", "The time from the fault's start until another node served a write."),
+    ("service", "The time from the fault's start until writes were served again."),
     ("rejoin", "The time from the healing until the old leader was a working follower."),
     (UNKNOWN, "The history does not show this."),
 )
@@ -33,15 +34,15 @@ def tally_of(failovers: Sequence[Failover]) -> str:
     if served:
         ends = dict.fromkeys(map(seconds_text, (served[0], served[-1])))
         parts.append(f"in {' to '.join(ends)} s")
-    if others := len(failovers) - measured:
-        parts.append(f"{others:,} not measured")
+    others = Counter(_status(each) for each in failovers if each.outcome == "not measured")
+    parts += (f"{count:,} {status}" for status, count in sorted(others.items()))
     return ", ".join(parts) or "no fault hit a leader"
 
 
 def failover_table(failovers: Sequence[Failover], rows_max: int | None = None) -> Table:
-    """Return a row for each failover, or only for the worst. Those that did not serve come first."""
+    """Return a row for each failover, or only for the worst, in the order of time."""
     worst = sorted(failovers, key=lambda each: (_RANKS[each.outcome], -each.seconds))[:rows_max]
-    shown = sorted(worst, key=lambda each: (_RANKS[each.outcome], each.number, each.shard or ""))
+    shown = sorted(worst, key=lambda each: (each.number, each.shard or ""))
     has_shards = any(each.shard_name for each in shown)
     rows = [
         [
@@ -53,34 +54,40 @@ def failover_table(failovers: Sequence[Failover], rows_max: int | None = None) -
         ]
         for each in shown
     ]
-    notes = []
+    notes = [*_reasons(shown)]
     if len(shown) < len(failovers):
-        notes.append(f"These are the worst {len(shown)} of {len(failovers):,}.")
-    for each in shown:
-        if each.outcome == "not measured":
-            notes.append(f"A failover was not measured because {each.reason}.")
-        elif each.outcome == "served" and each.reason:
-            notes.append(f"A shard has only the time of its election, because {each.reason}.")
+        notes.insert(0, f"These are the worst {len(shown)} of {len(failovers):,}.")
     shard = ["shard"] if has_shards else []
     headings = ("fault", "target", *shard, "at", "successor", "election", "service", "rejoin")
-    note = " ".join(dict.fromkeys(notes))
-    return Table(FAILOVERS, headings, rows, labels=2, note=note, meanings=_MEANINGS)
+    return Table(FAILOVERS, headings, rows, labels=2, note=" ".join(notes), meanings=_MEANINGS)
+
+
+def _status(failover: Failover) -> str:
+    """The clients may have been served again, although that shows nothing about the failover."""
+    if failover.outcome == "not measured":
+        return "not measured" if failover.first_write_s is None else "not counted"
+    return "missing" if failover.outcome == "missing" else "only an election"
+
+
+def _reasons(failovers: Sequence[Failover]) -> Iterator[str]:
+    """Yield a sentence for each reason, which names the rows that have it."""
+    rows: dict[tuple[str, str], list[str]] = {}
+    for each in failovers:
+        if each.reason:
+            shard = f" (shard {each.shard_name})" if each.shard_name else ""
+            rows.setdefault((_status(each), each.reason), []).append(f"{each.start_s:.1f} s{shard}")
+    for (status, reason), times in rows.items():
+        yield f"At {', '.join(times)}: {status}, because {reason}."
 
 
 def _results(failover: Failover) -> list[str]:
     successor = name_text(failover.successor) if failover.successor else UNKNOWN
-    election_s, service = failover.election_s, UNKNOWN
-    if failover.outcome == "not measured":
-        service = failover.outcome
-    elif failover.outcome == "missing":
-        none = f"none within {failover.seconds:.0f} s"
-        served = _time(failover.first_write_s)
-        successor, service = (none, served) if election_s is None else (successor, none)
-    elif not failover.reason:
-        service = _time(failover.seconds)
-        # gong may see an election only after the new leader has served.
-        election_s = election_s and min(election_s, failover.seconds)
-    return [successor, _time(election_s), service, _time(failover.rejoin_s)]
+    service, none = _time(failover.first_write_s), f"none within {failover.seconds:.0f} s"
+    if failover.outcome == "missing" and failover.successor is None:
+        successor = none
+    elif failover.first_write_s is None and failover.outcome != "served":
+        service = none if failover.outcome == "missing" else failover.outcome
+    return [successor, _time(failover.election_s), service, _time(failover.rejoin_s)]
 
 
 def _time(seconds: float | None) -> str:

@@ -124,7 +124,7 @@ class FaultSummary(Struct, kw_only=True):
     seconds: float | None
     """Its start, and its length, which is None if nothing ended it."""
     recovery_s: dict[str, float | None]
-    """For `reads` and `writes`, the longest outage that overlaps the fault, or the measured failover.
+    """For `reads` and `writes`, the longest outage that overlaps the fault, or the time in its failover.
     It is 0 without an outage, and None without an end or without a request."""
     met_requests: dict[str, bool]
     """Whether any `reads` and `writes` were in flight while the fault lasted."""
@@ -386,7 +386,7 @@ def fault_summaries(figures: Figures) -> list[FaultSummary]:
             fault=fault.name,
             nodes=victims_of(fault, timeline.history),
             start_s=round((fault.start - origin) / NS_PER_S, 3),
-            seconds=None if fault.end == inf else round((fault.end - fault.start) / NS_PER_S, 3),
+            seconds=None if fault.end == inf else round((fault.until - fault.start) / NS_PER_S, 3),
             recovery_s=recovery(figures.by_kind, number),
             met_requests=met(figures.by_kind, number),
             after_end=after_end(number),

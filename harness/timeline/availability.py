@@ -15,8 +15,8 @@ sets separately:
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
-from itertools import compress, count, pairwise
+from functools import cache, cached_property
+from itertools import compress, count, pairwise, product
 from math import inf
 from typing import Final, NamedTuple
 
@@ -65,8 +65,8 @@ class Availability:
     periods: Sequence[Found]
     """The outages and the `possible` ones, with the history's own times."""
     recoveries_s: list[float | None]
-    """For each fault, its failover, or else the longest outage that overlaps it. It is None if there
-    was no end, or if the fault met no request."""
+    """For each fault, the time in its failover, or else the longest outage that overlaps it. It is None
+    if there was no end, or if the fault met no request."""
     met_requests: list[bool]
     after_ends: list[Aftermath | None]
     """For each fault, what followed its end. It is None without an end or without requests."""
@@ -149,35 +149,44 @@ class Service:
     @cached_property
     def by_kind(self) -> dict[str, Availability]:
         """The availability of each of `KINDS` that the load has."""
-        return self._with_failovers(None, self._availabilities(self.kinds, self._overall))
+        return self._with_failovers(None, self._of_system)
 
     @cached_property
     def by_shard(self) -> dict[str, dict[str, Availability]]:
         """The same for each shard, or nothing if the history does not have several."""
-        reading = self._parts.only_reading
-        return {
-            shard: self._with_failovers(shard, self.of(places, reading.get(shard, ())))
-            for shard, places in self._parts.shard_places.items()
-        }
+        return {shard: self._with_failovers(shard, each) for shard, each in self._of_shards.items()}
+
+    @cached_property
+    def _of_system(self) -> dict[str, Availability]:
+        return self._availabilities(self.kinds, self._overall)
+
+    @cached_property
+    def _of_shards(self) -> dict[str, dict[str, Availability]]:
+        reading, places = self._parts.only_reading, self._parts.shard_places
+        return {shard: self.of(each, reading.get(shard, ())) for shard, each in places.items()}
 
     @cached_property
     def failovers(self) -> list[Failover]:
         """The result for each fault of a run that has taken out a leader, and for each of its shards."""
-        return [*failovers_of(self.timeline, self.load, self._parts)]
+
+        @cache
+        def outages(kind: str, shard: str | None) -> list[Wait]:
+            found = (self._of_system if shard is None else self._of_shards.get(shard, {})).get(kind)
+            return [each.wait for each in found.periods if each.is_outage] if found else []
+
+        return [*failovers_of(self.timeline, self.load, self._parts, outages)]
 
     def _with_failovers(
         self, shard: str | None, kinds: dict[str, Availability]
     ) -> dict[str, Availability]:
-        """Make each measured failover the recovery of the writes, so that there is only one figure."""
-        if (writes := kinds.get("writes")) is None:
-            return kinds
-        for each in (each for each in self.failovers if each.shard == shard):
-            if each.outcome == "missing":
-                writes.recoveries_s[each.number] = None
-            elif not each.reason:
-                writes.recoveries_s[each.number] = each.seconds
-            elif writes.recoveries_s[each.number] == 0:  # the outage fell between two writes
-                writes.recoveries_s[each.number], writes.met_requests[each.number] = None, False
+        """Make the times of each failover the recoveries of its fault, so that there is one figure."""
+        own = [each for each in self.failovers if each.shard == shard]
+        for (kind, found), each in product(kinds.items(), own):
+            seconds = each.first_read_s if kind == "reads" else each.first_write_s
+            has_no_end = each.outcome == "missing" or found.recoveries_s[each.number] is None
+            was_met = has_no_end and found.met_requests[each.number]
+            found.met_requests[each.number] = seconds is not None or was_met
+            found.recoveries_s[each.number] = seconds
         return kinds
 
     def of(self, places: Sequence[int], reading: Collection[int] = ()) -> dict[str, Availability]:
@@ -379,7 +388,7 @@ class Service:
         waits = [each.wait for each in found]
         recoveries = recoveries_of(faults, waits, timings.ok_returns, threshold_s=threshold_s)
         met = requests_met(faults, timings, threshold_s=threshold_s)
-        aftermaths = aftermaths_of(faults, waits, timings, threshold_s=threshold_s)
+        aftermaths = aftermaths_of(faults, waits, timings, self.load, threshold_s)
         pairs = list(zip(recoveries, met, strict=True))
         possible = [each.wait for each in periods]
         confirmed = [wait._replace(start=start, end=end) for wait, start, end in found]
@@ -388,8 +397,8 @@ class Service:
             confirmed=self._outages(confirmed),
             possible=self._outages([each.wait for each in periods if not each.is_outage]),
             periods=periods,
-            confirmed_after_ends=aftermaths_of(faults, confirmed, timings, threshold_s=threshold_s),
-            possible_after_ends=aftermaths_of(faults, possible, timings, threshold_s=threshold_s),
+            confirmed_after_ends=aftermaths_of(faults, confirmed, timings, self.load, threshold_s),
+            possible_after_ends=aftermaths_of(faults, possible, timings, self.load, threshold_s),
             recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
             met_requests=[has_met or s != 0 for s, has_met in pairs],
             after_ends=[
@@ -406,7 +415,25 @@ class Service:
         everything = self._downtimes
         own = everything if timings is everything.timings else self._downtimes_of(timings)
         search = OutageSearch(own, everything)
-        return [*search.periods(gaps, [each for each in wider if each.is_outage])]
+        found = search.periods(gaps, [each for each in wider if each.is_outage])
+        return [self._trimmed(each) for each in found if each.wait.start < self.load.end]
+
+    def _trimmed(self, period: Found) -> Found:
+        """End a period with the load, and begin it with the loss of a leader that follows at once.
+
+        The requests that were in flight at that loss had been waiting, but not for an outage.
+        """
+        (start, end, has_ended), last = period.wait, self.load.end
+        loss = self._losses[bisect_left(self._losses, start)]
+        if loss < min(start + self.threshold_s * NS_PER_S, end, last):
+            start = loss
+        wait = Wait(start, min(end, last), has_ended and end <= last)
+        return Found(wait, max(period.confirmed_start, start), min(period.confirmed_end, last))
+
+    @cached_property
+    def _losses(self) -> list[float]:
+        """When each loss of a leader began, followed by infinity."""
+        return [*(each.start for each in self.timeline.faults if each.leader_loss), inf]
 
     @cached_property
     def _downtimes(self) -> Downtimes:

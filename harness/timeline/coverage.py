@@ -30,7 +30,8 @@ class Coverage:
     start_s: float
     """When the fault started, in seconds since the first request."""
     seconds: float | None
-    """The length of the fault, or None if nothing ended it."""
+    """The length of the fault, or None if nothing ended it. The loss of a leader lasts until its
+    healing begins."""
     hit_leader: bool | None
     """Whether the fault hit the leader, or None if the history does not say which node led."""
     leader_changed: bool | None
@@ -44,42 +45,49 @@ class Coverage:
     """For `calls`, the action that was chosen, such as `kill-caller`."""
 
 
-def coverage_of(
-    faults: Sequence[Fault],
-    leaders: Sequence[Leader],
-    *,
-    reads: Successes,
-    writes: Successes,
-    origin: float,
-) -> list[Coverage]:
-    """Return the coverage of each fault, with times that count from `origin`."""
-    leaderless = [_starts_without_leader(fault, leaders, writes) for fault in faults]
-    starts = [
-        fault.start
-        for fault, is_leaderless in zip(faults, leaderless, strict=True)
-        if not is_leaderless
-    ]
+def successors_of(
+    faults: Sequence[Fault], leaders: Sequence[Leader], writes: Successes
+) -> list[list[Leader]]:
+    """Return for each fault the nodes that took the lead during it or soon afterwards."""
+    starts = [each.start for each in faults if not _starts_without_leader(each, leaders, writes)]
     found = []
-    for fault, is_leaderless in zip(faults, leaderless, strict=True):
+    for fault in faults:
         following = bisect_left(starts, fault.end)
         next_start = starts[following] if following < len(starts) else inf
-        before = _last_seen(leaders, fault.start)
         after = [
             leader
             for leader in leaders
             if fault.start < leader.time <= next_start
             and not writes.between(fault.end, leader.time - FAILOVER_S * NS_PER_S)
         ]
+        found.append(_new_among(after, fault, _last_seen(leaders, fault.start)))
+    return found
+
+
+def coverage_of(
+    faults: Sequence[Fault],
+    leaders: Sequence[Leader],
+    successors: Sequence[Sequence[Leader]],
+    *,
+    reads: Successes,
+    writes: Successes,
+    origin: float,
+) -> list[Coverage]:
+    """Return the coverage of each fault, with times that count from `origin`."""
+    found = []
+    for fault, new in zip(faults, successors, strict=True):
+        before = _last_seen(leaders, fault.start)
+        is_leaderless = _starts_without_leader(fault, leaders, writes)
         found.append(
             Coverage(
                 fault=fault.name,
                 nodes=fault.nodes,
                 start_s=_seconds(fault.start - origin),
-                seconds=None if fault.end == inf else _seconds(fault.end - fault.start),
+                seconds=None if fault.until == inf else _seconds(fault.until - fault.start),
                 hit_leader=_hit_leader(fault, before, is_leaderless=is_leaderless),
-                leader_changed=_has_changed(fault, before, after),
-                reads=reads.between(fault.in_place, fault.end),
-                writes=writes.between(fault.in_place, fault.end),
+                leader_changed=bool(new) if before or new else None,
+                reads=reads.between(fault.in_place, fault.until),
+                writes=writes.between(fault.in_place, fault.until),
                 moment=fault.moment,
                 action=fault.action,
             )
@@ -130,15 +138,14 @@ def _hit_leader(fault: Fault, leaders: Mapping[str, Leader], *, is_leaderless: b
     return False if len(alive) == len(leaders) else None
 
 
-def _has_changed(
-    fault: Fault, before: Mapping[str, Leader], after: Sequence[Leader]
-) -> bool | None:
+def _new_among(after: Sequence[Leader], fault: Fault, before: Mapping[str, Leader]) -> list[Leader]:
     """If the fault has hit leaders, an election in another shard does not count."""
-    if not before:
-        return None
-    hit = [shard for shard, each in before.items() if node_number(each.name) in fault.node_numbers]
-    return any(
-        leader.name != before.get(leader.shard, leader).name
-        for leader in after
-        if leader.shard in hit or not hit
-    )
+    if loss := fault.leader_loss:
+        hit = [*loss.shards]
+        new = (each for each in after if not loss.includes(each.name))
+    else:
+        hit = [
+            shard for shard, old in before.items() if node_number(old.name) in fault.node_numbers
+        ]
+        new = (each for each in after if each.name != before.get(each.shard, each).name)
+    return [each for each in new if each.shard in hit or not hit]

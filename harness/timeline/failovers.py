@@ -1,15 +1,15 @@
-"""Measure the failover of each shard whose leader a fault of a run has taken out.
+"""Give the one account of each leader that a fault of a run has taken out.
 
-The run keeps such a fault in place until the result is clear, and records what the fault has hit. The
-limits, the terminal, the report and `gong stats` all use the `Failover` from here.
+The run records what such a fault has hit. The table of failovers, the recoveries, the charts, the limits
+and the JSON all show the `Failover` from here, and compute none of its times again.
 
-A write counts if it was sent after the fault's start, and succeeded before its healing. An isolated
-leader may go on serving, and behind a router a client cannot tell which node has responded. Under a
-partition, the failover therefore also needs a new leader.
+A shard has failed over if gong saw a successor, and a write that was sent after the fault's start
+succeeded before its healing. An isolated leader may go on serving, and behind a router a client cannot
+tell which node has responded. Under a partition, only the writes after the election therefore count.
 """
 
 from bisect import bisect_left
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from math import inf
@@ -23,18 +23,22 @@ lazy from gong.harness.timeline.bands import NUMBERED_SHARD, nodes_text
 lazy from gong.harness.timeline.faults import Fault, LeaderLoss, cluster_size
 lazy from gong.harness.timeline.load import Load
 lazy from gong.harness.timeline.parts import Parts
+lazy from gong.harness.timeline.recoveries import longest_within
 lazy from gong.harness.timeline.rejoins import Rejoins
 lazy from gong.harness.timeline.timeline import Timeline
-lazy from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
+lazy from gong.history.analysis import NS_PER_S, UNAVAILABLE_S, Wait
 
 _KILL_WAIT_S: Final = 9.999
 """For how long each kill of a leader waits for an election, less the error of rounding."""
 _NO_LEADER: Final = "gong saw no new leader"
 
+type Outages = Callable[[str, str | None], Sequence[Wait]]
+"""Returns the outages of the "reads" or the "writes" of a shard, or of the whole system."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failover:
-    """What became of one shard while a fault kept its leader out."""
+    """What became of one shard while a fault kept its leader out. Times count from `start_s`."""
 
     fault: str
     number: int
@@ -49,7 +53,7 @@ class Failover:
     reason: str
     """Why the failover is missing or not measured, or why `seconds` is only the time of the election."""
     election_s: float | None
-    """When gong saw the new leader."""
+    """When gong saw the successor, or the successor served, whichever was earlier."""
     stalled_s: float
     """For how long writes are known to have gone unserved while there was no new leader."""
     is_required: bool
@@ -61,7 +65,16 @@ class Failover:
     absent: tuple[str, ...] = ()
     """The nodes that had not rejoined after an earlier fault, if a majority needed them."""
     first_write_s: float | None = None
-    """If the failover is missing although other nodes kept serving writes, when they served the first."""
+    first_read_s: float | None = None
+    """When writes and reads were served again, whatever the outcome. For a missing failover, service
+    after the healing does not count."""
+    ended_s: float | None = None
+    """When the healing began."""
+
+    @property
+    def has_election(self) -> bool:
+        """Whether a successor led before the healing began."""
+        return self.election_s is not None and self.election_s <= (self.ended_s or inf)
 
     @property
     def result(self) -> str:
@@ -107,24 +120,37 @@ def unconfirmed_delays(failovers: Sequence[Failover], limit_s: float) -> Iterato
             )
 
 
-def failovers_of(timeline: Timeline, load: Load, parts: Parts) -> Iterator[Failover]:
+def failovers_of(
+    timeline: Timeline, load: Load, parts: Parts, outages: Outages
+) -> Iterator[Failover]:
     """Yield a result for each fault on a leader, and for each shard that it has hit."""
     rejoins, results = Rejoins(timeline, parts), list[tuple[_Trial, Failover]]()
-    for number, fault in enumerate(timeline.faults):
+    # Without leaders, gong has withdrawn its guess that the system has any.
+    for number, fault in enumerate(timeline.faults if timeline.leaders else ()):
         if (loss := fault.leader_loss or _unrecorded_loss(fault, timeline, load)) is not None:
-            trial = _Trial(fault, loss, timeline, load, parts)
+            trial = _Trial(number, loss, timeline=timeline, load=load, parts=parts, outages=outages)
             rejoined, absent = rejoins.time_of(fault, loss), rejoins.absent_at(fault, loss)
             rejoin_s = _seconds(max(rejoined - loss.until, 0)) if rejoined < inf else None
             lacks_majority = 2 * len({*absent, *fault.nodes}) >= cluster_size(timeline.history)
             for shard in loss.shards or (None,):
-                found = replace(trial.failover(number, shard), rejoin_s=rejoin_s)
+                found = replace(trial.failover(shard), rejoin_s=rejoin_s)
                 if absent and lacks_majority:
                     found = _without(absent, found)
                 results.append((trial, found))
-    elected = {(each.fault, each.shard) for _, each in results if each.election_s is not None}
+    elected = {(each.fault, each.shard) for _, each in results if each.has_election}
     for trial, each in results:
         is_open = each.outcome == "not measured" and (each.fault, each.shard) not in elected
-        yield trial.after_whole_wait(each) if is_open else each
+        found = trial.after_whole_wait(each) if is_open else each
+        yield _until_healing(found) if found.outcome == "missing" else found
+
+
+def _until_healing(missing: Failover) -> Failover:
+    """Forget the service that returned with the old leader, because gong has chosen when that was."""
+    write_s, read_s = (
+        None if seconds is None or seconds > (missing.ended_s or inf) else seconds
+        for seconds in (missing.first_write_s, missing.first_read_s)
+    )
+    return replace(missing, first_write_s=write_s, first_read_s=read_s)
 
 
 def _unrecorded_loss(fault: Fault, timeline: Timeline, load: Load) -> LeaderLoss | None:
@@ -162,57 +188,99 @@ class _Trial:
     """The period from the start of one fault until its healing or the end of the load."""
 
     def __init__(
-        self, fault: Fault, loss: LeaderLoss, timeline: Timeline, load: Load, parts: Parts
+        self,
+        number: int,
+        loss: LeaderLoss,
+        *,
+        timeline: Timeline,
+        load: Load,
+        parts: Parts,
+        outages: Outages,
     ) -> None:
-        self._fault, self._loss, self._timeline = fault, loss, timeline
-        self._load, self._parts = load, parts
+        fault = self._fault = timeline.faults[number]
+        self._number, self._loss, self._timeline = number, loss, timeline
+        self._load, self._parts, self._outages = load, parts, outages
         self._end: Final = max(fault.start, min(loss.until, load.end))
         is_stop = (fault.is_crash or fault.is_pause) and not fault.declared.stops_gradually
         self._is_stop: Final = is_stop
         may_be_reads = Access.UNKNOWN in map(timeline.accesses.of, timeline.names)
         self._is_write_proof: Final = is_stop and not may_be_reads
-        """Whether any successful write of the shard shows that another node has taken over."""
+        """Whether any successful write of the shard shows that its successor serves."""
 
-    def failover(self, number: int, shard: str | None) -> Failover:
-        fault, has_keys = self._fault, shard in self._parts.writes
+    def failover(self, shard: str | None) -> Failover:
+        fault, until, has_keys = self._fault, self._loss.until, shard in self._parts.writes
         writes = [*self._writes(shard)] if has_keys else []
-        name, successor = self._successor(shard)
-        elected = successor if successor <= self._loss.until else inf
-        stopped, served = self._interruption(writes, elected)
-        if served < inf:
-            elected = successor  # gong may have asked for the leader only after the healing
-        outcome: Literal["served", "missing", "not measured"] = "served"
-        reason = ""
-        if elected < inf and not writes:
-            served, reason = elected, "gong knows of no write to it during the fault"
-        elif served == inf and (reason := self._doubt(shard, elected)):
-            outcome = "not measured"
-        elif served == inf:
-            outcome = "missing"
-            reason = _NO_LEADER if elected == inf else "its new leader served no write"
-        first_write = self._steady_since(writes) if reason == _NO_LEADER else inf
-        if first_write < inf:
+        successors = self._timeline.successors[self._number]
+        successor = next((each for each in successors if shard in (None, each.shard)), None)
+        seen = successor.time if successor else inf
+        stopped, served = self._interruption(writes, seen)
+        elected = min(seen, served)  # gong may have asked for the leader only after the healing
+        outcome, reason = self._outcome(shard, elected, served, has_writes=bool(writes))
+        ended = served if served < inf else elected if outcome == "served" else self._end
+        first_write = self._steady_since(writes) if reason == _NO_LEADER else served
+        if reason == _NO_LEADER and first_write < inf:
             reason += ", although other nodes served writes"
+        elif reason == _NO_LEADER and successor:
+            reason += " before the healing"
+        elif outcome != "missing" and served == inf:
+            first_write = self._end_of_outage("writes", shard, until) or inf
+        first_read = self._first_read(shard, min(served, until)) if has_keys else inf
         if not has_keys:
             writes = [*self._writes_of_stopped_keys(shard)]
         waited = max((each.end for each in writes if _is_unserved(each)), default=stopped)
-        stalled = min(waited, elected, served, self._end) - stopped
         named = self._timeline.history.header.get("nemesis") or ()
         return Failover(
             fault=fault.name,
-            number=number,
+            number=self._number,
             nodes=fault.nodes,
             start_s=_seconds(fault.start - self._load.start),
             shard=shard,
             outcome=outcome,
-            seconds=_seconds((served if served < inf else self._end) - fault.start),
+            seconds=_seconds(ended - fault.start),
             reason=reason,
-            election_s=_seconds(elected - fault.start) if elected < inf else None,
-            stalled_s=_seconds(max(stalled, 0)),
+            election_s=self._since_start(elected),
+            stalled_s=_seconds(max(min(waited, elected, self._end) - stopped, 0)),
             is_required=fault.name in named and fault.value.get("leader") is True,
-            successor=name if elected < inf else None,
-            first_write_s=_seconds(first_write - fault.start) if first_write < inf else None,
+            successor=successor.name if successor else None,
+            first_write_s=self._since_start(first_write),
+            first_read_s=self._since_start(first_read),
+            ended_s=self._since_start(fault.until),
         )
+
+    def _since_start(self, time: float) -> float | None:
+        return _seconds(time - self._fault.start) if time < inf else None
+
+    def _outcome(
+        self, shard: str | None, elected: float, served: float, *, has_writes: bool
+    ) -> tuple[Literal["served", "missing", "not measured"], str]:
+        has_election = elected <= self._loss.until
+        if served < inf:
+            return "served", ""
+        if has_election and not has_writes:
+            return "served", "gong knows of no write to it during the fault"
+        if doubt := self._doubt(shard, has_election=has_election):
+            return "not measured", doubt
+        return "missing", "its new leader served no write" if has_election else _NO_LEADER
+
+    def _end_of_outage(self, kind: str, shard: str | None, until: float) -> float | None:
+        """Return the end of the longest outage until a time. That is infinity if it had none."""
+        wait = longest_within(self._outages(kind, shard), self._fault.start, until)
+        return wait and (wait.end if wait.has_ended else inf)
+
+    def _first_read(self, shard: str | None, until: float) -> float:
+        """Return when the outage of reads ended, or else the first that was sent before a time."""
+        if (end := self._end_of_outage("reads", shard, until)) is not None:
+            return end
+        start, responses = self._fault.start, self._parts.responses
+        timings, shards = responses.served, shard and self._parts.labels("shard")
+        served = (
+            timings.returns[place]
+            for place in range(bisect_left(timings.calls, start), bisect_left(timings.calls, until))
+            if responses.accesses[place] == Access.READ
+            and not timings.outcomes[place]  # OK has the index 0
+            and (not shards or shards[place] == shard)
+        )
+        return min(served, default=inf)
 
     def after_whole_wait(self, failover: Failover) -> Failover:
         """Call a failover missing if a kill of the leader has waited in vain for an election.
@@ -243,23 +311,14 @@ class _Trial:
             is_at_victim = not self._is_stop and self._loss.includes(nodes[position])
             yield _Write(writes.calls[place], end, self._parts.keys[position], is_ok, is_at_victim)
 
-    def _successor(self, shard: str | None) -> tuple[str | None, float]:
-        """Return which other node gong saw take the lead and when, unless the old leader came back first."""
-        for leader in self._timeline.leaders:
-            if leader.time > self._fault.start and shard in (None, leader.shard):
-                if not self._loss.includes(leader.name):
-                    return leader.name, leader.time
-                if leader.time > self._loss.until:
-                    break
-        return None, inf
-
-    def _interruption(self, writes: Sequence[_Write], elected: float) -> tuple[float, float]:
+    def _interruption(self, writes: Sequence[_Write], seen: float) -> tuple[float, float]:
         """Return when the shard stopped serving, and when other nodes began to, or infinity."""
         start = self._fault.start
         successes = sorted(each.end for each in writes if each.is_ok and not each.is_at_victim)
         times = [start, *successes, inf]
-        if self._is_write_proof:
+        if self._is_write_proof and seen < inf:
             return start, times[1]
+        elected = seen if seen <= self._loss.until else inf
         gaps = [*pairwise(times[: bisect_left(times, elected) + 1])]
         # gong sees an election late. If the writes stopped for it, their return is more exact.
         left, right = max(gaps, key=lambda gap: gap[1] - gap[0])
@@ -287,7 +346,7 @@ class _Trial:
                 yield write
             tried.add(write.key)
 
-    def _doubt(self, shard: str | None, elected: float) -> str:
+    def _doubt(self, shard: str | None, *, has_election: bool) -> str:
         """Say why the fault does not show that the failover is missing, if it does not."""
         fault, loss, timeline = self._fault, self._loss, self._timeline
         others = (each for each in timeline.faults if each is not fault)
@@ -300,7 +359,7 @@ class _Trial:
             return f"the {'load' if is_last else 'fault'} ended first"
         if str(shard).startswith(NUMBERED_SHARD):
             return "the adapter's `leads` names no shards"
-        if elected < inf and ("acquire" in timeline.names or not timeline.accesses.is_built_in):
+        if has_election and ("acquire" in timeline.names or not timeline.accesses.is_built_in):
             return "the new leader may have been right to refuse the writes"
         return ""
 

@@ -97,6 +97,11 @@ class Fault:
     """The actions of a fault such as a storm, each under its own name."""
 
     @property
+    def until(self) -> float:
+        """The end that the figures show. The loss of a leader ends when its healing begins."""
+        return min(self.leader_loss.until, self.end) if self.leader_loss else self.end
+
+    @property
     def healed(self) -> float:
         """When the fault had certainly ended."""
         return self.end + self.healing

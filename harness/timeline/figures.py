@@ -155,7 +155,7 @@ class Figures:
         faults, timings, found = self.timeline.faults, self.service.responses.timings, []
         for fault, following in pairwise([*faults, None]):
             assert fault is not None
-            end = fault.end if fault.end < inf or following is None else following.start
+            end = fault.until if fault.end < inf or following is None else following.start
             part = slice(bisect_left(timings.calls, fault.start), bisect_left(timings.calls, end))
             outcomes = timings.outcomes[part]
             took = map(sub, timings.returns[part], timings.calls[part])

@@ -7,6 +7,7 @@ from math import inf
 from typing import NamedTuple
 
 lazy from gong.harness.timeline.faults import Fault
+lazy from gong.harness.timeline.load import Load
 lazy from gong.history.analysis import NS_PER_S, Timings, Wait
 
 
@@ -26,12 +27,9 @@ def recoveries_of(
     slack = threshold_s * NS_PER_S
 
     def recovery(fault: Fault) -> float | None:
-        until = max(fault.end, fault.in_place + slack)
-        first = bisect_right(waits, fault.start, key=lambda wait: wait.end)
-        last = bisect_right(waits, until, key=lambda wait: wait.start)
-        if first == last:
+        longest = longest_within(waits, fault.start, max(fault.end, fault.in_place + slack))
+        if longest is None:
             return 0.0
-        longest = max(waits[first:last], key=lambda wait: wait.end - max(wait.start, fault.start))
         if not longest.has_ended:
             return None
         # An outage counts from the fault's start, unless something was served in between.
@@ -40,6 +38,13 @@ def recoveries_of(
         return (longest.end - (longest.start if has_served else fault.start)) / NS_PER_S
 
     return [*map(recovery, faults)]
+
+
+def longest_within(waits: Sequence[Wait], start: float, end: float) -> Wait | None:
+    """Return the longest outage that overlaps a period. What precedes the period does not count."""
+    first = bisect_right(waits, start, key=lambda wait: wait.end)
+    last = bisect_right(waits, end, key=lambda wait: wait.start)
+    return max(waits[first:last], key=lambda wait: wait.end - max(wait.start, start), default=None)
 
 
 def requests_met(faults: Sequence[Fault], timings: Timings, *, threshold_s: float) -> list[bool]:
@@ -76,9 +81,9 @@ class Aftermath(NamedTuple):
 
 
 def aftermaths_of(
-    faults: Sequence[Fault], waits: Sequence[Wait], timings: Timings, *, threshold_s: float
+    faults: Sequence[Fault], waits: Sequence[Wait], timings: Timings, load: Load, threshold_s: float
 ) -> list[Aftermath | None]:
-    """Return what followed each fault's end, or None if it had none, or no request followed it.
+    """Return what followed each fault's end, or None if no request of the load followed it.
 
     The outage may also begin with the healing, as it does if a restarted node causes an election. It
     is not counted beyond the start of the next fault. If another fault is in place, the outage is left
@@ -90,6 +95,8 @@ def aftermaths_of(
     ends = [*sorted(fault.end for fault in faults), inf]
 
     def after(end: float) -> Aftermath | None:
+        if end >= load.end:
+            return None
         later = bisect_right(starts, end)
         until = starts[later] if later < len(starts) else inf
         place = bisect_right(waits, end, key=lambda wait: wait.end)
@@ -112,4 +119,4 @@ def aftermaths_of(
             return late
         return (late or early._replace(seconds=0.0))._replace(since_invocation_s=early.seconds)
 
-    return [None if fault.end == inf else after_healing(fault) for fault in faults]
+    return [*map(after_healing, faults)]

@@ -6,7 +6,7 @@ from math import inf
 
 lazy from gong.harness.timeline.access import Access, Accesses
 lazy from gong.harness.timeline.bands import Faults, Leader, Mark
-lazy from gong.harness.timeline.coverage import Coverage, coverage_of
+lazy from gong.harness.timeline.coverage import Coverage, coverage_of, successors_of
 lazy from gong.harness.timeline.faults import Fault, annotations_of, faults_of
 lazy from gong.harness.timeline.load import LOAD_ENDS
 lazy from gong.harness.timeline.successes import Successes, classified, names_of
@@ -79,8 +79,19 @@ class Timeline:
             return []
         origin = self.timings.calls[0] if self.timings.calls else self.faults[0].start
         reads = self.successes({Access.READ})
-        writes = self.successes({Access.WRITE, Access.UNKNOWN})
-        return coverage_of(self.faults, self.leaders, reads=reads, writes=writes, origin=origin)
+        faults, leaders, writes = self.faults, self.leaders, self._writes
+        return coverage_of(
+            faults, leaders, self.successors, reads=reads, writes=writes, origin=origin
+        )
+
+    @cached_property
+    def successors(self) -> list[list[Leader]]:
+        """For each fault, the nodes that took the lead. Its coverage and its failover both use them."""
+        return successors_of(self.faults, self.leaders, self._writes)
+
+    @cached_property
+    def _writes(self) -> Successes:
+        return self.successes({Access.WRITE, Access.UNKNOWN})
 
     @cached_property
     def repeated_outages_at(self) -> float:

@@ -19,7 +19,7 @@ _ISOLATED: Final = "an isolated leader"
 
 
 def with_elections(kills: Sequence[Kill], figures: Figures) -> Iterator[Kill]:
-    """Add the elections that had not ended when their faults stopped waiting."""
+    """Give each kill the election of its failover, which the history knows best."""
     for kill in kills:
         faults = enumerate(figures.timeline.faults)
         number = next((n for n, each in faults if each.start >= (kill.time or 0)), None)
@@ -28,8 +28,8 @@ def with_elections(kills: Sequence[Kill], figures: Figures) -> Iterator[Kill]:
         latest_s = max(times) if times and len(times) == len(seen) else None
         yield replace(
             kill,
-            new_leader_s=latest_s if kill.new_leader_s is None else kill.new_leader_s,
-            shards={shard: seen.get(shard) or kill.new_leader_s for shard in kill.shards},
+            new_leader_s=latest_s if seen else kill.new_leader_s,
+            shards={shard: seen.get(shard, kill.new_leader_s) for shard in kill.shards},
         )
 
 
@@ -64,7 +64,7 @@ def check_failovers(run: EndedRun) -> Iterator[Finding]:
 def _is_named_kill_without_election(run: EndedRun, failover: Failover) -> bool:
     fault = run.timeline.faults[failover.number]
     is_kill = fault.is_crash and fault.value.get("leader") is True
-    return is_kill and failover.election_s is None and failover.fault in run.options.named_faults
+    return is_kill and not failover.has_election and failover.fault in run.options.named_faults
 
 
 def check_isolated_leaders(run: EndedRun) -> Iterator[Row]:

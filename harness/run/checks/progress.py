@@ -119,7 +119,7 @@ def _describe(run: EndedRun, period: _Period, stall: Stall) -> str:
 
 def _explains_stall(failover: Failover, bound_s: float) -> bool:
     if failover.outcome == "not measured":  # the time limit may have ended a slow trial
-        return failover.is_required and failover.election_s is None
+        return failover.is_required and not failover.has_election
     is_timed = not failover.reason and failover.seconds > bound_s
     return is_timed or failover.outcome == "missing"
 

@@ -2,9 +2,10 @@
 
 from dataclasses import dataclass
 from heapq import heappop, heappush
+from math import inf
 from random import Random
 
-from gong.history import History, Operation, Outcome
+from gong.history import History, Info, Operation, Outcome
 
 DOWN_AT_S, RESTARTED_S, END_S = 5.0, 14.0, 18.0
 _TOOK_S = 0.004
@@ -90,3 +91,51 @@ def history_of(scenario):
             node = (node + 1) % 3
         heappush(clients, (now + took_s, client, process, node))
     return History(operations=operations)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Crash:
+    """The true times of a scenario in which a run has killed its leader, node 0."""
+
+    elected_s: float
+    seen_s: float
+    """When gong saw the successor, which may be long after that has served."""
+    healed_s: float
+    restarted_s: float
+    """When the healing began, and when it was complete."""
+
+
+def crash_of(scenario):
+    """Unless it is restarted late, the old leader returns just before the service does."""
+    random, serving_s = Random(scenario.seed), DOWN_AT_S + scenario.outage_s
+    healed_s = RESTARTED_S if scenario.is_restarted_late else serving_s - 0.05
+    elected_s = serving_s - random.choice((0.01, 0.2))
+    return Crash(
+        elected_s=elected_s,
+        seen_s=elected_s + random.choice((0, 0.1, 1)),
+        healed_s=healed_s,
+        restarted_s=healed_s + random.choice((0.1, 1)),
+    )
+
+
+def run_of(scenario, crash, *others, load_ends_s=END_S):
+    """Return the history with a run's annotations. `others` have a time, a name and a value."""
+    loss = {"nodes": ["n0"], "shards": [], "bound_s": 10, "is_tolerable": True}
+    loss["until"] = int(crash.healed_s * 1e9)
+    events = [
+        (0, "leader", {"node": "n0"}),
+        (DOWN_AT_S, "kill", {"node": "n0", "nemesis": "kill-leader", "leader": True, "starts": 1}),
+        (crash.seen_s, "leader", {"node": "n1"}),
+        (crash.restarted_s, "restart", {"node": "n0", "ends": 1, "leader_loss": loss}),
+        (load_ends_s, "load-ends", None),
+        *others,
+    ]
+    return History(
+        operations=[o for o in history_of(scenario).operations if o.call_time <= load_ends_s * 1e9],
+        annotations=[
+            Info(process="nemesis", f=f, value=value, time=int(time_s * 1e9))
+            for time_s, f, value in sorted(events, key=lambda event: event[0])
+            if time_s < inf
+        ],
+        header={"nemesis": ["kill-leader"], "nodes": 3},
+    )

@@ -1,0 +1,113 @@
+"""Every figure about a leader's crash agrees with a simulation that knows the truth."""
+
+from dataclasses import replace
+from math import inf
+
+import pytest
+
+from gong.harness.stats.failovers import failover_table
+from gong.harness.stats.summary import fault_summaries
+from gong.harness.stats.table import seconds_text
+from gong.harness.timeline.figures import Figures
+from gong.harness.timeline.timeline import Timeline
+from gong.history import Outcome
+from gong.history.analysis import NS_PER_S
+from tests.support.harness.known_outages import DOWN_AT_S, crash_of, drawn, run_of
+
+pytestmark = pytest.mark.slow
+
+ROUNDING_S = 0.002
+DENSE = {"rate": (50,), "writes": (0.5,), "clients": (3, 6, 30), "symptom": ("refused", "delayed")}
+
+
+def crashes(count, **choices):
+    for seed in range(count):
+        scenario = drawn(seed, **choices)
+        crash = crash_of(scenario)
+        figures = Figures(Timeline(run_of(scenario, crash)))
+        (failover,) = figures.service.failovers
+        yield scenario, crash, figures, failover
+
+
+def successes_s(figures, f, *, node=None, sent_from_s=DOWN_AT_S):
+    """Return when the requests succeeded that were sent from a time on, counted from the crash."""
+    return sorted(
+        each.return_time / NS_PER_S - DOWN_AT_S
+        for each in figures.timeline.history.operations
+        if (each.f, each.outcome) == (f, Outcome.OK) and node in (None, each.node)
+        if each.call_time / NS_PER_S >= sent_from_s
+    )
+
+
+def near(seconds):
+    return pytest.approx(seconds, abs=ROUNDING_S)
+
+
+def test_a_failover_has_the_true_times():
+    outcomes = set()
+    for scenario, crash, figures, failover in crashes(40, **DENSE):
+        write_s, read_s = (successes_s(figures, f)[0] for f in ("write", "read"))
+        ended_s = crash.healed_s - DOWN_AT_S
+        assert failover.successor == "n1", scenario
+        assert failover.ended_s == near(ended_s), scenario
+        assert failover.outcome == ("served" if write_s <= ended_s else "not measured"), scenario
+        assert crash.elected_s <= DOWN_AT_S + failover.election_s + ROUNDING_S, scenario
+        assert DOWN_AT_S + failover.election_s <= crash.seen_s + ROUNDING_S, scenario
+        if failover.outcome == "served":
+            assert failover.election_s <= failover.seconds == failover.first_write_s, scenario
+        # The few clients may all have waited for requests of the other kind.
+        if scenario.symptom == "refused" or scenario.clients == 30:
+            assert (failover.first_write_s, failover.first_read_s) == near((write_s, read_s))
+        assert failover.first_write_s in (None, near(write_s)), scenario
+        assert failover.first_read_s in (None, near(read_s)), scenario
+        if scenario.routing != "sticky":  # those clients never return to the old leader
+            follows_s = successes_s(figures, "write", node="n0", sent_from_s=crash.healed_s)[0]
+            rejoined_s = max(follows_s, crash.restarted_s - DOWN_AT_S)
+            assert failover.rejoin_s == near(rejoined_s - ended_s), scenario
+        outcomes.add(failover.outcome)
+    assert outcomes == {"served", "not measured"}
+
+
+def test_all_views_show_the_same_failover_under_any_load():
+    for scenario, _, figures, failover in crashes(150):
+        (covered,), (summary,) = figures.timeline.coverage, fault_summaries(figures)
+        times = {"reads": failover.first_read_s, "writes": failover.first_write_s}
+        assert summary.recovery_s == times, scenario
+        assert all(s is None or s > scenario.outage_s - ROUNDING_S for s in times.values()), (
+            scenario
+        )
+        assert covered.start_s == summary.start_s == failover.start_s, scenario
+        assert covered.seconds == summary.seconds == failover.ended_s, scenario
+        assert covered.leader_changed, scenario
+        is_timed = failover.outcome == "served" and not failover.reason
+        assert bool(covered.writes) == is_timed, scenario
+        if failover.first_write_s is not None:
+            (row,) = failover_table([failover]).rows
+            assert row[-2] == f"{seconds_text(failover.first_write_s)} s", scenario
+        for kind, each in figures.by_kind.items():
+            for outage in each.outages.windows:
+                if outage.begin_s < failover.start_s + (times[kind] or 0) - ROUNDING_S:
+                    assert outage.seconds <= times[kind] + ROUNDING_S, scenario
+
+
+def test_writes_without_a_change_of_leader_are_no_failover():
+    scenario = drawn(0, is_restarted_late=(True,), **DENSE)
+    crash = replace(crash_of(scenario), seen_s=inf)
+    figures = Figures(Timeline(run_of(scenario, crash)))
+    (failover,), (covered,) = figures.service.failovers, figures.timeline.coverage
+    assert failover.outcome == "not measured"
+    assert (failover.successor, covered.leader_changed) == (None, False)
+
+
+def test_a_recovery_ends_with_the_load():
+    """The requests that were in flight at the end of the load succeed or time out much later."""
+    for seed in range(20):
+        scenario = drawn(
+            seed, outage_s=(3,), symptom=("lost", "delayed"), timeout_s=(5,), rate=(50,)
+        )
+        crash = replace(crash_of(scenario), healed_s=DOWN_AT_S + 0.4, restarted_s=DOWN_AT_S + 0.5)
+        figures = Figures(Timeline(run_of(scenario, crash, load_ends_s=DOWN_AT_S + 1)))
+        (summary,) = fault_summaries(figures)
+        assert summary.recovery_s == {"reads": None, "writes": None}, scenario
+        for after in filter(None, summary.after_end.values()):
+            assert (after.seconds, after.has_ended) == (near(0.5), False), scenario
