@@ -4,7 +4,7 @@ An argument goes to the parameter of the same name, or else to the next paramete
 may lack a parameter that the call left at its default, and one that only says how long to wait.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from inspect import BoundArguments, Parameter, Signature
 from typing import Final
 
@@ -16,6 +16,9 @@ lazy from gong.history.typed_values import Decoder, encoded, opaque_parts
 _EXACT: Final = frozenset({type(None), bool, int, str})
 """Equal tokens of these types mean equal arguments. That is not so for 1 and 1.0, or for dictionaries."""
 
+_WITH_DEFAULT: Final = frozenset({"default", "same"})
+"""The roles in which the value of an argument has a say in where it goes."""
+
 _REMEMBERED_MAX: Final = 20_000
 
 
@@ -23,34 +26,72 @@ class _MisfitError(Exception):
     """The message completes a sentence about the call."""
 
 
+class _Place(int):
+    """Stands for the value of the recorded argument at this position."""
+
+
+class _Form:
+    """Where the arguments go in all calls that have the same names, roles and defaults."""
+
+    def __init__(self, signature: Signature | None, recorded: Sequence[Argument]) -> None:
+        places = [
+            (name, role, value if role in _WITH_DEFAULT else _Place(at))
+            for at, (name, role, value) in enumerate(recorded)
+        ]
+        self.misfit: str | None = None
+        try:
+            self._by_position, self._by_name = _bound(signature, places)
+        except _MisfitError as why:
+            self.misfit = str(why)
+            self._by_position, self._by_name = _as_given(places)
+
+    def arguments(self, recorded: Sequence[Argument]) -> Arguments:
+        """Return the arguments of one such call."""
+        by_position = [
+            recorded[one][2] if type(one) is _Place else one for one in self._by_position
+        ]
+        if not self._by_name:
+            return by_position, {}
+        return by_position, {
+            name: recorded[one][2] if type(one) is _Place else one
+            for name, one in self._by_name.items()
+        }
+
+
 class Binder:
     """Binds the calls for one class."""
 
     def __init__(self, module: str) -> None:
         self.decoder: Final = Decoder(module)
+        self._forms: dict[Hashable, _Form] = {}
         self._known: dict[tuple[int, int], tuple[object, Value]] = {}
-        """Each stage of a check asks for the same calls. An entry keeps its call, and so its `id`, alive."""
+        """The calls that are not plain, for which each stage of a check asks again. An entry keeps its
+        call, and so its `id`, alive."""
 
     def value(self, parameters: Parameters, recorded: Sequence[Argument], value: Value) -> Value:
         """Return the value of the action: the operation's own `value` if that means the same, or a `Bound`."""
         name = id(parameters), id(recorded)
-        if (known := self._known.get(name)) is None:
-            if len(self._known) >= _REMEMBERED_MAX:
-                self._known.clear()
-            known = self._known[name] = recorded, self._value(parameters, recorded, value)
-        return known[1]
-
-    def _value(self, parameters: Parameters, recorded: Sequence[Argument], value: Value) -> Value:
-        problem = None
-        try:
-            arguments = _bound(parameters.signature, recorded)
-        except _MisfitError as why:
-            if _is_regrouped(parameters, recorded, value):
-                return value
-            arguments, problem = _as_given(recorded), str(why)
-        problem = problem or _used_up(recorded)
-        if problem is None and _is_plain(arguments, parameters, value):
+        if (known := self._known.get(name)) is not None:
+            return known[1]
+        form = self._form(parameters, recorded)
+        arguments = form.arguments(recorded)
+        if form.misfit is None and _is_plain(arguments, parameters, value):
             return value
+        if form.misfit is None or not _is_regrouped(parameters, recorded, value):
+            value = self._checked(arguments, value, form.misfit or _used_up(recorded))
+        _remember(self._known, name, (recorded, value))
+        return value
+
+    def _form(self, parameters: Parameters, recorded: Sequence[Argument]) -> _Form:
+        outline = [
+            (name, role, repr(value)) if role in _WITH_DEFAULT else (name, role)
+            for name, role, value in recorded
+        ]
+        if (form := self._forms.get(key := (parameters, *outline))) is None:
+            _remember(self._forms, key, form := _Form(parameters.signature, recorded))
+        return form
+
+    def _checked(self, arguments: Arguments, value: Value, problem: str | None) -> Bound:
         bound = Bound(arguments, self.decoder, value)
         try:
             bound.decoded()
@@ -60,9 +101,18 @@ class Binder:
         return bound
 
 
+def _remember[Key, Item](known: dict[Key, Item], key: Key, item: Item) -> None:
+    if len(known) >= _REMEMBERED_MAX:
+        known.clear()
+    known[key] = item
+
+
 def _is_plain(arguments: Arguments, parameters: Parameters, value: Value) -> bool:
-    is_exact = not arguments[1] and _EXACT.issuperset(map(type, arguments[0]))
-    return is_exact and repr(arguments) == repr(parameters.arguments(value))
+    kinds = [*map(type, arguments[0])]
+    if arguments[1] or not _EXACT.issuperset(kinds):
+        return False
+    meant = parameters.arguments(value)
+    return [*map(type, meant[0])] == kinds and meant == arguments
 
 
 def _used_up(recorded: Sequence[Argument]) -> str | None:
@@ -151,7 +201,7 @@ class _Filling:
         is_optional = role == "default" or (name in WAIT_PARAMETERS and role != "extra")
         free = self._free[0] if self._free else None
         if name is not None and self._takes(name, role):
-            if role not in ("default", "same") or not _has_own_default(self._own[name], value):
+            if role not in _WITH_DEFAULT or not _has_own_default(self._own[name], value):
                 self._filled[name] = value
         elif role == "extra" and self._named_rest:
             self._filled.setdefault(self._named_rest, {})[name] = value
