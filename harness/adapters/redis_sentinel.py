@@ -8,7 +8,7 @@ it accepts and acknowledges writes, which it discards when it learns that it has
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from typing import Any, ClassVar, Final
 
@@ -22,6 +22,8 @@ from gong.harness.adapters.waiting import wait_until
 
 _MASTER: Final = "gong"
 _SENTINEL: Final = "sentinel"
+_SENTINEL_TIMEOUT_S: Final = 0.5
+"""A paused sentinel must not keep a client from asking the next one."""
 AOF_SETTINGS: Final = {"auto-aof-rewrite-min-size": ("4kb",), "aof-use-rdb-preamble": ("no",)}
 """The settings of the append-only file that a search varies."""
 _CAS: Final = """
@@ -150,7 +152,7 @@ def find_master(sentinels: Sequence[str]) -> str | None:
     """
     has_response = False
     for address in sentinels:
-        sentinel = Connection(address, timeout_s=0.5)
+        sentinel = Connection(address, timeout_s=_SENTINEL_TIMEOUT_S)
         try:
             found = ask(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", _MASTER)
         except OSError, EOFError, Declined:
@@ -236,8 +238,7 @@ class System(adapters.System):
             return bool(role[3] == "connected")
         # A master that was replaced while it was down restarts as a master, and its own sentinel
         # agrees at first. The others demote it after about ten seconds.
-        dissent = sum(_names_another(each, node) for each in node.others)
-        return master in (node.address(), None) and 2 * dissent < len(node.all)
+        return master is None or master == node.address() == _latest_master(node.all)
 
     def leads(self, node: Node) -> bool:
         """Return whether the server believes that it is the master."""
@@ -276,17 +277,23 @@ class Varied(Configurable, System):
 
 def _discovery_problem(sentinel: Connection, count: int) -> str:
     """Report if a sentinel has not discovered all others yet, which it needs for a failover."""
-    said = ask(sentinel, "SENTINEL", "MASTER", _MASTER)
-    known = int(dict(zip(said[::2], said[1::2], strict=True))["num-other-sentinels"])
+    known = int(_master_state(sentinel)["num-other-sentinels"])
     return "" if known == count - 1 else f"a sentinel has found {known} of the {count - 1} others"
 
 
-def _names_another(sentinel: Node, master: Node) -> bool:
-    """Return whether a node's sentinel responds, and knows another server as the master."""
-    try:
-        return find_master([sentinel.address(_SENTINEL)]) not in (master.address(), None)
-    except Unreachable:
-        return False
+def _latest_master(nodes: Sequence[Node]) -> str | None:
+    """Return the master according to the sentinel that knows the latest failover."""
+    epochs = {}
+    for address in (node.address(_SENTINEL) for node in nodes):
+        sentinel = Connection(address, timeout_s=_SENTINEL_TIMEOUT_S)
+        with closing(sentinel), suppress(OSError, EOFError, Declined):  # it is down, or still new
+            epochs[address] = int(_master_state(sentinel)["config-epoch"])
+    return find_master(sorted(epochs, key=epochs.__getitem__, reverse=True))
+
+
+def _master_state(sentinel: Connection) -> dict[str, str]:
+    said = ask(sentinel, "SENTINEL", "MASTER", _MASTER)
+    return dict(zip(said[::2], said[1::2], strict=True))
 
 
 def find_server() -> str | None:

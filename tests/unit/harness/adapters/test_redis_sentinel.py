@@ -111,19 +111,31 @@ def test_a_replica_is_not_healthy_before_its_sentinel_listens(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("named", "is_healthy"), [("111", True), ("122", False), ("112", True), ("1--", True)]
+    ("views", "is_healthy"),
+    [
+        ([(0, 1), (0, 1), (0, 1)], True),
+        ([(0, 1), (0, 1), (1, 2)], False),
+        ([(2, 1), (1, 2), (1, 2)], True),
+        ([(2, 1), None, None], True),
+    ],
 )
-def test_a_master_that_most_sentinels_have_replaced_is_not_healthy(
-    monkeypatch, tmp_path, named, is_healthy
+def test_a_master_is_healthy_only_if_no_sentinel_knows_a_later_one(
+    monkeypatch, tmp_path, views, is_healthy
 ):
+    """Each sentinel that responds knows an epoch, and the number of its master."""
     nodes = nodes_below(tmp_path)
-    masters = {node.address("sentinel"): each for node, each in zip(nodes, named, strict=True)}
+    known = {node.address("sentinel"): each for node, each in zip(nodes, views, strict=True)}
 
-    def find_master(sentinels):
-        if (number := masters[sentinels[0]]) == "-":
-            raise Unreachable("no sentinel responds")
-        return nodes[int(number) - 1].address()
+    def ask(connection, *words):
+        if words == ("ROLE",):
+            return ["master", 0, []]
+        if known[connection.address] is None:
+            raise Unreachable("connection refused")
+        epoch, master = known[connection.address]
+        if words[1] == "MASTER":
+            return ["config-epoch", str(epoch)]
+        return nodes[master - 1].address().split(":")
 
-    monkeypatch.setattr(redis_sentinel, "_role", lambda _: ["master", 0, []])
-    monkeypatch.setattr(redis_sentinel, "find_master", find_master)
+    monkeypatch.setattr(redis_sentinel, "Connection", lambda address, **_: Mock(address=address))
+    monkeypatch.setattr(redis_sentinel, "ask", ask)
     assert redis_sentinel.System().is_healthy(nodes[0]) is is_healthy
