@@ -2,6 +2,7 @@
 
 import os
 from collections import Counter
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final, NamedTuple
 from urllib.parse import quote
@@ -18,7 +19,8 @@ from gong.harness.report.assembly import (
     template,
     write_page,
 )
-from gong.harness.report.lists import INDEX, way_back
+from gong.harness.report.lists import INDEX, REPORT, way_back
+from gong.harness.report.run import write_run_report
 from gong.harness.suite.formats import headline
 from gong.harness.suite.results import CellResult, SuiteResult
 
@@ -36,10 +38,29 @@ class _Matrix(NamedTuple):
 
 
 def render_overview(root: Path) -> bytes:
-    """Return the page for the runs, searches and suites below `root`."""
+    """Return the page for a server of `root`, which builds the reports of unfinished runs on request."""
+    return _render(root, lambda _: REPORT)
+
+
+def write_overview(root: Path) -> Path:
+    """Write the page into `root`, and the reports of unfinished runs. Raises ReportError."""
+    if is_foreign_page(page := root / INDEX):
+        raise ReportError(f"{page} exists and was not written by gong; move it aside")
+    write_page(page, _render(root, lambda run: write_run_report(run).name).decode())
+    return page
+
+
+def _render(root: Path, report_of: Callable[[Path], str]) -> bytes:
+    """`report_of` provides the report of an unfinished run, and returns the name of its file."""
     overview = scan(root)
+    for run in (each for each in overview.runs if each.outcome == "unfinished"):
+        run.files.pop(REPORT, None)
+        try:
+            run.files = {report_of(root / run.path): "report", **run.files}
+        except ReportError as error:
+            run.details += f"; it has no report: {error}"
     counts = Counter(run.outcome for run in overview.runs)
-    style, script = asset("page.css") + asset("overview.css"), script_of(["overview"])
+    style, script = asset("page.css") + asset("overview.css"), script_of(["back", "overview"])
     page = template("overview.html").render(
         title=root.resolve().name,
         runs=overview.runs,
@@ -54,14 +75,6 @@ def render_overview(root: Path) -> bytes:
         script_hash=content_hash(script),
     )
     return page.encode(errors="backslashreplace")
-
-
-def write_overview(root: Path) -> Path:
-    """Write the page into `root`, and return its path. Raises ReportError."""
-    if is_foreign_page(page := root / INDEX):
-        raise ReportError(f"{page} exists and was not written by gong; move it aside")
-    write_page(page, render_overview(root).decode())
-    return page
 
 
 def _matrix(path: str, suite: SuiteResult) -> _Matrix:

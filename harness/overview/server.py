@@ -14,8 +14,10 @@ from urllib.parse import unquote_to_bytes
 
 from gong.harness.overview.page import render_overview
 from gong.harness.overview.scan import SEARCH_FILES, is_run_or_suite
-from gong.harness.report.assembly import is_foreign_page
-from gong.harness.report.lists import INDEX
+from gong.harness.report.assembly import ReportError, is_foreign_page
+from gong.harness.report.excerpt import Excerpt
+from gong.harness.report.lists import INDEX, REPORT
+from gong.harness.report.run import render_run_report
 from gong.harness.search.record.contents import PAGE_FILE
 
 HOST: Final = "127.0.0.1"
@@ -53,6 +55,8 @@ class _Handler(BaseHTTPRequestHandler):
             self.send_error(HTTPStatus.FORBIDDEN, explain=f"Open this page at {HOST} or localhost")
         elif path in ("/", f"/{INDEX}"):
             self._send(BytesIO(render_overview(self.server.root)), _HTML, "frame-ancestors 'none'")
+        elif run := _unfinished_run(self.server.root, path):
+            self._send_report(run)
         elif (file := _open_inside(self.server.root, path)) is None:
             self.send_error(HTTPStatus.NOT_FOUND)
         else:
@@ -60,6 +64,14 @@ class _Handler(BaseHTTPRequestHandler):
                 self._send(file, _HTML if path.endswith(_PAGES) else _TEXT, _SANDBOX)
 
     do_HEAD = do_GET  # noqa: N815 - the base class looks for this name
+
+    def _send_report(self, run: Path) -> None:
+        try:
+            page = render_run_report(run, Excerpt())
+        except ReportError as error:
+            self.send_error(HTTPStatus.NOT_FOUND, explain=f"The run has no report: {error}")
+        else:
+            self._send(BytesIO(page.encode(errors="backslashreplace")), _HTML, _SANDBOX)
 
     def _send(self, content: BinaryIO, kind: str, policy: str) -> None:
         """Send a response without a length, which ends with the connection: a log may still grow."""
@@ -75,6 +87,22 @@ class _Handler(BaseHTTPRequestHandler):
 
     def log_message(self, format: str, *args: object) -> None:  # noqa: A002 - the base class's name
         """Do not log requests."""
+
+
+def _unfinished_run(root: Path, url_path: str) -> Path | None:
+    """Return the run without a result whose report this is, unless it has links out of `root`."""
+    try:
+        path = root / os.fsdecode(unquote_to_bytes(url_path)).lstrip("/")
+        run = path.parent.resolve(strict=True)
+        if path.name != REPORT or not run.is_relative_to(root):
+            return None
+        if not (run / "run.json").is_file() or (run / "result.json").exists():
+            return None
+        quoted = (*run.glob("*"), *run.glob("logs/*"), *run.glob("virtual-time/*"))
+        files = (each for each in quoted if each != run / "data")
+        return run if all(each.resolve().is_relative_to(root) for each in files) else None
+    except OSError, ValueError:  # missing, or a NUL in the name
+        return None
 
 
 def _open_inside(root: Path, url_path: str) -> BinaryIO | None:

@@ -30,7 +30,7 @@ class StoredVerdict(Struct, kw_only=True):
 
 def render_store(title: str, rows: Sequence[StoredVerdict], directory: Path) -> str:
     """Return the page, whose links are relative to `directory`."""
-    style, script = asset("page.css") + asset("overview.css"), script_of(["overview"])
+    style, script = asset("page.css") + asset("overview.css"), script_of(["back", "overview"])
     common = os.path.commonpath([row.run.absolute().parent for row in rows])
     return template("store.html").render(
         title=visible(title),

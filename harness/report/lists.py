@@ -1,12 +1,14 @@
-"""Link a report with the page that lists its run."""
+"""Link a report, or the page of a search, with the page that lists it."""
 
 import os
 from pathlib import Path
 from typing import Final
+from urllib.parse import quote
 
 from gong.harness.report.assembly import is_foreign_page
 
 INDEX: Final = "index.html"
+REPORT: Final = "report.html"
 _LEVELS_MAX: Final = 3
 """A run of a suite lies in a cell, and the suite in a directory of runs."""
 
@@ -21,6 +23,6 @@ def list_above(run: Path) -> str | None:
 
 
 def way_back(folder: Path, page: Path) -> str:
-    """Return the query with which a list tells a report in `folder` its address; see `back.js`."""
-    steps = Path(os.path.relpath(page.parent, folder)).parts
-    return f"?list={'../' * len(steps)}{page.name}" if {*steps} == {".."} else ""
+    """Return the query with which `page` tells a page in `folder` its address; see `back.js`."""
+    address = quote(os.fsencode(os.path.relpath(page, folder)))
+    return f"?list={'' if address.startswith('../') else './'}{quote(address)}"

@@ -14,7 +14,7 @@ from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.explained import read_explained
 from gong.harness.report.figures import UNFINISHED, UNNAMED
 from gong.harness.report.linearization import source_of_run
-from gong.harness.report.lists import list_above
+from gong.harness.report.lists import REPORT, list_above
 from gong.harness.report.page import Subject, render, table_block
 from gong.harness.report.stored import check_command
 from gong.harness.timeline.client_errors import TRACEBACKS_FILE
@@ -106,6 +106,18 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
     """
     if not run_dir.is_dir():
         raise ReportError(f"{run_dir}: no such run directory")
+    excerpt = excerpt or Excerpt()
+    report = own_page(excerpt.page_for(run_dir / REPORT))
+    was_finished = (run_dir / "result.json").exists()
+    write_page(report, render_run_report(run_dir, excerpt))
+    if not was_finished and (run_dir / "result.json").exists():
+        # The run has ended meanwhile, so the page may have replaced its own, which masks secrets.
+        write_page(report, render_run_report(run_dir, excerpt))
+    return report
+
+
+def render_run_report(run_dir: Path, excerpt: Excerpt) -> str:
+    """Return the page that `write_run_report` writes. Raises ReportError."""
     place = run_dir.resolve()  # `runs/latest` is a link; the page says which run it is
     options = _read_description(run_dir)
     name = (history_in(run_dir) or run_dir / HISTORY_NAMES[0]).name
@@ -141,11 +153,9 @@ def write_run_report(run_dir: Path, *, excerpt: Excerpt | None = None) -> Path:
         moments=explained.moments,
         explained=explained,
         orders=orders,
-        excerpt=excerpt or Excerpt(),
+        excerpt=excerpt,
     )
-    report = own_page(subject.excerpt.page_for(run_dir / "report.html"))
-    write_page(report, render(history, judged, subject))
-    return report
+    return render(history, judged, subject)
 
 
 def _read_description(run: Path) -> dict[str, Any]:

@@ -14,6 +14,8 @@ from typing import Any
 
 from tests.browser.chromium import FLAGS, TIMEOUT_S, Document, find_chromium, read
 
+_KEY_CODES = {"Tab": 9, "Enter": 13}
+
 
 class Hands:
     """A browser that shows one page at a time."""
@@ -51,8 +53,8 @@ class Hands:
         message, _, self._received = self._received.partition(b"\0")
         return message
 
-    def open(self, page: Path, fragment: str = "") -> Hands:
-        """Show a page in a new tab, in place of the last one, and wait until it is drawn."""
+    def open(self, page: Path | str, fragment: str = "") -> Hands:
+        """Show a file or a URL in a new tab, in place of the last one, and wait until it is drawn."""
         self._session, last = None, self._tab
         self._tab = self.call("Target.createTarget", url="about:blank")["targetId"]
         if last:
@@ -62,7 +64,9 @@ class Hands:
         self.call("Performance.enable", timeDomain="threadTicks")
         self.call("Page.enable")
         self.call("Runtime.enable")
-        self.load("Page.navigate", url=page.as_uri() + fragment)
+        self.load(
+            "Page.navigate", url=(page if isinstance(page, str) else page.as_uri()) + fragment
+        )
         return self
 
     def load(self, method: str, **params: Any) -> None:  # noqa: ANN401
@@ -136,10 +140,24 @@ class Hands:
 
     def press(self, key: str) -> None:
         """One key; a single character is typed."""
-        typed = {"text": key} if len(key) == 1 else {}
-        code = {"windowsVirtualKeyCode": 9} if key == "Tab" else {}
+        typed = {"text": key} if len(key) == 1 else {"text": "\r"} if key == "Enter" else {}
+        code = {"windowsVirtualKeyCode": _KEY_CODES[key]} if key in _KEY_CODES else {}
         self.call("Input.dispatchKeyEvent", type="keyDown", key=key, **typed, **code)
         self.call("Input.dispatchKeyEvent", type="keyUp", key=key)
+
+    def type_into(self, identity: str, words: str) -> None:
+        """Replace the text of a box, key by key."""
+        self.look(f"(box => (box.focus(), box.select()))(document.getElementById('{identity}'))")
+        for character in words:
+            self.press(character)
+
+    def texts(self, selector: str) -> list[str]:
+        """The text of each visible element that matches."""
+        found = f"[...document.querySelectorAll({json.dumps(selector)})]"
+        texts: list[str] = self.look(
+            f"{found}.filter(e => e.checkVisibility()).map(e => e.innerText)"
+        )
+        return texts
 
 
 @contextmanager

@@ -7,6 +7,7 @@ function filterPoints() {
     const name = row.cells[0].textContent.toLowerCase();
     row.hidden = !words.every((word) => name.includes(word)) || (onlyUntried && !row.querySelector(".untried"));
   }
+  document.getElementById("unmatched").hidden = document.querySelector(".points tbody tr:not([hidden])") !== null;
 }
 
 document.querySelector(".toolbar")?.addEventListener("input", filterPoints);

@@ -11,8 +11,9 @@ from markupsafe import Markup
 from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.memory import FAULT, by_subject
 from gong.harness.report.assembly import asset, content_hash, script_of, template
+from gong.harness.report.lists import list_above, way_back
 from gong.harness.run.round_lines import percent, rough_cost
-from gong.harness.search.record.contents import ROWS_MAX, Record, Row, Subject
+from gong.harness.search.record.contents import PAGE_FILE, ROWS_MAX, Record, Row, Subject
 
 _MOODS: Final = {"passed": "good", "failed": "bad"}
 _MATRICES: Final[tuple[Subject, ...]] = ("crash points", "calls", "events", "assertions")
@@ -44,7 +45,7 @@ def matrices_of(record: Record) -> list[Matrix]:
 
 def render_record(record: Record, folder: Path) -> str:
     """Return the page for `folder`. It links to those of the kept runs that still exist."""
-    style, script = asset("page.css") + asset("search.css"), script_of(["search"])
+    style, script = asset("page.css") + asset("search.css"), script_of(["back", "search"])
     choices = by_subject(record.tables.get("choices", {}))
     injected = [name for name, row in choices.get(FAULT, {}).items() if not row.untried]
     return template("search.html").render(
@@ -57,10 +58,12 @@ def render_record(record: Record, folder: Path) -> str:
         growth=list(accumulate(run.new for run in record.runs)),
         reports={
             Path(run).name: f"./{quote(run)}/report.html"
+            + way_back((folder.resolve() / run), folder.resolve() / PAGE_FILE)
             for search in record.searches
             for run in search.kept
             if os.path.isdir(folder / run)  # noqa: PTH112 - this one never raises an error
         },
+        back=list_above(folder),
         rows_max=ROWS_MAX,
         count_of=count_of,
         percent=percent,

@@ -40,6 +40,7 @@ def write_runs(root, *, repeat=2):
     for name in ("torn", "unfinished"):
         write_run(root / name)
     (root / "torn" / "result.json").write_text('{"verdict": ')
-    (root / "unfinished" / "result.json").unlink()
+    for name in ("result.json", "report.html", "history.jsonl"):
+        (root / "unfinished" / name).unlink()
     (root / "kv-20260101T000000Z-5").mkdir()
     return root

@@ -6,10 +6,13 @@ from http.client import HTTPConnection
 
 import pytest
 
+from gong.harness.overview.page import write_overview
 from gong.harness.overview.scan import scan
 from gong.harness.overview.server import OverviewServer
+from gong.harness.report import run as run_report
 from tests.support.command_line import caller
 from tests.support.harness.many_runs import HOSTILE, write_run, write_runs
+from tests.support.harness.scripted_run import ScriptedRun
 
 
 @pytest.fixture
@@ -87,6 +90,43 @@ def test_a_log_is_plain_text_and_a_report_is_sandboxed(request_):
     _, headers, _ = request_("/torn/report.html")
     assert headers.get_content_type() == "text/html"
     assert "sandbox" in headers["Content-Security-Policy"]
+
+
+@pytest.mark.medium
+def test_the_server_builds_the_report_of_an_unfinished_run_from_its_own_files(root, request_):
+    status, headers, page = request_("/unfinished/report.html")
+    assert (status, "sandbox" in headers["Content-Security-Policy"]) == (200, True)
+    assert "Unfinished" in page
+    assert not (root / "unfinished" / "report.html").exists()
+    (root.parent / "private").touch()
+    (root / "unfinished" / "logs" / "n4.log").symlink_to(root.parent / "private")
+    assert request_("/unfinished/report.html")[0] == 404
+
+
+def test_an_unfinished_run_with_a_damaged_history_says_why_it_has_no_report(root, request_):
+    (root / "unfinished" / "history.jsonl").write_text("no history\n")
+    assert "it has no report" in write_overview(root).read_text()
+    status, _, page = request_("/unfinished/report.html")
+    assert (status, "history.jsonl" in page) == (404, True)
+
+
+@pytest.mark.medium
+def test_a_run_that_ends_while_its_report_is_built_gets_its_verdict(tmp_path, monkeypatch):
+    write_run(run := tmp_path / "run")
+    for name in ("report.html", "history.jsonl"):
+        (run / name).unlink()
+    result, render = (run / "result.json").rename(tmp_path / "result"), run_report.render
+
+    def render_and_end(*arguments):
+        if result.exists():
+            result.rename(run / "result.json")
+            with ScriptedRun(run) as script:
+                script.put(1)
+        return render(*arguments)
+
+    monkeypatch.setattr(run_report, "render", render_and_end)
+    write_overview(tmp_path)
+    assert "Unfinished" not in (run / "report.html").read_text()
 
 
 def test_only_files_of_runs_in_the_directory_are_served(root, request_):

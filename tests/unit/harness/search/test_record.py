@@ -50,8 +50,9 @@ def test_every_search_leaves_a_record_and_a_page_which_the_overview_lists(runs, 
     }
     for text in ("crash points: 2 of 4", "Run 2 was the last", "3 later runs reached nothing new"):
         assert text in page
-    assert ('href="./../kv-5/report.html"' in page) == (outcome == "failed")
-    assert f'href="./{folder.name}/search.html"' in render_overview(Path("runs")).decode()
+    link = f'href="./../kv-5/report.html?list=../{folder.name}/search.html"'
+    assert (link in page) == (outcome == "failed")
+    assert f'href="./{folder.name}/search.html?list=' in render_overview(Path("runs")).decode()
 
 
 def test_the_record_is_saved_while_the_search_runs(runs, gong):
