@@ -4,11 +4,13 @@ Each call time is stored as the difference from the previous one, starting at `o
 are stored as durations, and -1 means none. A constant column is stored as one integer.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from gong.harness.formatting.text import name_text, value_text
+from gong.harness.timeline.steps import keys_in
 from gong.history import Operation, Outcome
+from gong.history.operation import is_log_transaction, is_transaction
 from gong.history.positions import line_in_file
 
 OUTCOMES = {Outcome.OK: 0, Outcome.FAILED: 1, Outcome.UNKNOWN: 2}
@@ -53,6 +55,7 @@ def columns(operations: Sequence[Operation], strings: Strings, origin: float) ->
         "index": _positions([operation.index for operation in operations]),
         "f": _folded(strings.number(name_text(operation.f)) for operation in operations),
         "key": _folded(strings.name(operation.key) for operation in operations),
+        "keys": _keys_of_steps(operations, strings),
         "value": _folded(
             -1 if operation.value is None else strings.value(operation.value)
             for operation in operations
@@ -70,6 +73,26 @@ def columns(operations: Sequence[Operation], strings: Strings, origin: float) ->
         "call": [now - before for before, now in zip([0, *starts], starts, strict=False)],
         "duration": [duration(operation) for operation in operations],
     }
+
+
+def _keys_of_steps(operations: Sequence[Operation], strings: Strings) -> list[list[int]] | None:
+    """Return the keys of each transaction, or None if there are no transactions."""
+    keys = [[*dict.fromkeys(map(strings.name, keys_of_transaction(each)))] for each in operations]
+    return keys if any(keys) else None
+
+
+def keys_of_transaction(operation: Operation) -> Iterator[object]:
+    """Yield the keys that a transaction uses. Any other operation yields nothing."""
+    if operation.key is not None:
+        return
+    if is_transaction(operation.value):
+        yield from keys_in(operation.value)
+    elif is_log_transaction(operation.value):
+        yield from keys_in(operation.value)
+        for step in operation.output if isinstance(operation.output, list | tuple) else ():
+            match step:
+                case [_, Mapping() as polled]:
+                    yield from polled
 
 
 def processes(operations: Sequence[Operation]) -> tuple[list[int | str], Column]:

@@ -10,10 +10,10 @@ from typing import Final
 
 from gong.harness.formatting.text import name_text, value_text
 from gong.harness.report.assembly import ReportError
+from gong.harness.report.columns import keys_of_transaction
 from gong.harness.timeline.successes import column_of
-from gong.history import History, Operation
+from gong.history import History
 from gong.history.analysis import NS_PER_S, Timings
-from gong.history.operation import is_transaction
 
 _KEYS_LISTED: Final = 5
 
@@ -79,8 +79,8 @@ class Excerpt:
 def _has_key(history: History, wanted: str, source: str) -> Sequence[bool]:
     """Say for each operation whether it has the key `wanted`, given as a name or as JSON."""
     keys = column_of(history, "key")
-    if keys and all(key is None for key in keys) and is_transaction(history.operations[0].value):
-        used = [_keys_of_transaction(each) for each in history.operations]
+    if keys and all(key is None for key in keys):
+        used = [tuple(keys_of_transaction(each)) for each in history.operations]
     else:
         used = [() if key is None else (key,) for key in keys]
     distinct = {repr(key): key for each in used for key in each}
@@ -92,8 +92,3 @@ def _has_key(history: History, wanted: str, source: str) -> Sequence[bool]:
         known = f"its keys include {examples}" if distinct else "its operations have no keys"
         raise ReportError(f"{source} has no key {name_text(wanted)}; {known}")
     return [any(repr(key) in same for key in each) for each in used]
-
-
-def _keys_of_transaction(operation: Operation) -> tuple[object, ...]:
-    steps = operation.value if isinstance(operation.value, list) else ()
-    return tuple(step[1] for step in steps if isinstance(step, list) and len(step) > 1)

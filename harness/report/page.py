@@ -58,7 +58,7 @@ _SCRIPTS: Final = ("back", "copy", "tables")
 _TIMELINE_SCRIPTS: Final = (
     *("data", "view", "ink", "summary", "faults", "rows", "timeline", "charts", "latency"),
     *("details", "order", "frame", "row_focus", "panels", "filters", "selection", "commands"),
-    *("pointer", "address", "main"),
+    *("jump", "pointer", "address", "main"),
 )
 """The scripts of the timeline, which a page without operations leaves out."""
 _BLOCK_ROWS_MAX: Final = 1_000
@@ -161,13 +161,14 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
     figures = Figures(
         timeline, time_limit_s=subject.time_limit_s, max_unavailable_s=subject.max_unavailable_s
     )
+    starts = [band.start for band in faults.bands]
     shown = Shown(
         history=history,
         timings=timings,
         faults=faults,
         outages=figures.outages,
         by_kind=_drawn_outages(figures),
-        series=latency_series(operations, timings) if history.has_times else (),
+        series=latency_series(operations, timings, starts) if history.has_times else (),
         suspects=_counterexample(judged, len(operations)),
         culprit=_culprit(judged),
         steps=_steps(judged),

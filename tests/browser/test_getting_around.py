@@ -33,8 +33,9 @@ def test_a_report_links_to_a_list_that_is_older_than_it(chromium, tmp_path):
     assert hands.look("location.href") == index.as_uri()
 
 
-def test_only_a_page_above_the_report_can_be_its_list(chromium, page):
-    assert chromium.open(page, "?list=other/index.html").look("back.hidden")
+@pytest.mark.parametrize("address", ["//other/index.html", "javascript:x//.html", "../%5Cx/a.html"])
+def test_only_a_relative_address_can_be_that_of_the_list(chromium, page, address):
+    assert chromium.open(page, f"?list={address}").look("back.hidden")
 
 
 def test_a_report_links_to_every_log(chromium, page):
@@ -97,3 +98,41 @@ def test_a_window_of_400_pixels_shows_the_details_below_the_rows(chromium, page,
     assert hands.look("document.documentElement.scrollWidth") == 400
     hands.look("scrollTo(0, 0)")
     assert box_of(hands, "scroller")["bottom"] <= box_of(hands, "details")["top"]
+
+
+def is_on_screen(hands, element):
+    """Return whether the middle of an element is in the window, and nothing covers it."""
+    box = hands.look(f"{element}.getBoundingClientRect().toJSON()")
+    middle = f"{box['x'] + box['width'] / 2}, {box['y'] + box['height'] / 2}"
+    return hands.look(f"{element}.contains(document.elementFromPoint({middle}))")
+
+
+@pytest.mark.parametrize("width", [1366, 400])
+def test_the_focus_follows_a_jump_to_the_timeline_and_has_a_way_back(chromium, page, width):
+    hands = chromium.open(page)
+    hands.resize(width, 700)
+    button = "document.getElementById('jump-back')"
+    for row in ("#operations tbody tr", "#dead-end tr:nth-child(2)", "#coverage tbody tr"):
+        for way_back in ("Escape", "Enter"):
+            hands.look(f"(window.row = document.querySelector('{row}')).focus()")
+            hands.press("Enter")
+            assert hands.look(f"{FOCUSED}.id") == "scroller"
+            assert is_on_screen(hands, FOCUSED)
+            assert is_on_screen(hands, button)
+            if way_back == "Enter":
+                hands.look(f"{button}.focus()")
+            hands.press(way_back)
+            assert hands.look(f"{FOCUSED} === row && {button}.hidden")
+            assert is_on_screen(hands, FOCUSED)
+
+
+@pytest.mark.parametrize("control", ["#order [tabindex='0']", "[data-command=counterexample]"])
+def test_the_focus_follows_if_a_control_scrolls_itself_out_of_the_window(chromium, page, control):
+    hands = chromium.open(page)
+    hands.resize(400, 500)
+    origin = f'document.querySelector("{control}")'
+    hands.look(f"{origin}.scrollIntoView(), {origin}.focus()")
+    hands.press("Enter")
+    assert (hands.look(f"{FOCUSED}.id"), is_on_screen(hands, FOCUSED)) == ("scroller", True)
+    hands.press("Escape")
+    assert (hands.look(f"{FOCUSED} === {origin}"), is_on_screen(hands, FOCUSED)) == (True, True)

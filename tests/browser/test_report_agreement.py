@@ -37,6 +37,8 @@ def test_the_marked_read_is_the_one_that_the_text_names(chromium, tmp_path):
     result = texts(hands, "#details-title")[0].removeprefix("read → ")
     assert f": {result} was read after it had been overwritten" in headline
     assert result in texts(hands, "#operations .culprit td")
+    (crossed,) = texts(hands, "#order .blocked")
+    assert f"read → {result}" in crossed
 
 
 def test_the_cross_is_on_the_explained_read_although_the_order_ends_earlier(chromium, tmp_path):
@@ -51,6 +53,28 @@ def test_the_cross_is_on_the_explained_read_although_the_order_ends_earlier(chro
     crosses, selected = hands.look("[crosses, outlines.at(-1)]")
     assert crosses
     assert crosses == pytest.approx([selected] * len(crosses), abs=2)
+    explained = hands.look("document.documentElement.dataset.selected")
+    (crossed,) = (row for row in texts(hands, "#order tr") if "✗" in row)
+    assert texts(hands, "tr.blocked") == [crossed]
+    assert f"#{explained} get" in crossed
+
+
+def test_one_read_is_crossed_out_although_several_cannot_follow(chromium, tmp_path):
+    reads = (operation(20, "read", result=1, process=n) for n in (1, 2))
+    history = history_of(operation(0, "write", 1), operation(10, "write", 2), *reads)
+    write_report(tmp_path / "page.html", history, "register")
+    hands = chromium.open(tmp_path / "page.html")
+    explained = hands.look("document.documentElement.dataset.selected")
+    assert len(texts(hands, "#order tbody tr")) == 4
+    assert [f"#{explained} " in row for row in texts(hands, "tr.blocked")] == [True, True]
+
+
+def test_the_note_under_the_lost_writes_describes_their_table(chromium, tmp_path):
+    hands = chromium.open(stored_run("lost-write", tmp_path))
+    keys = texts(hands, "#lost-writes td:nth-child(4)")
+    assert len(keys) > len({*keys}), "some of these writes have replaced others"
+    (note,) = texts(hands, "[aria-labelledby=lost-title] .note")
+    assert "the last reads of its key miss, even if another lost write has replaced it" in note
 
 
 def test_the_picture_of_a_cycle_has_the_reader_that_shows_it(chromium, tmp_path):

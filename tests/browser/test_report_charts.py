@@ -2,8 +2,10 @@
 
 import pytest
 
+from gong.harness.report import selection
 from gong.harness.report.history_page import write_report
 from gong.history import Recorder, load
+from tests.support.harness.jepsen_histories import history_of, nemesis, operation
 
 pytestmark = pytest.mark.browser
 
@@ -70,6 +72,34 @@ def test_a_slow_request_is_drawn_only_at_its_own_time(chromium, page):
     slow = [(x - GUTTER) / width * 40 for x, y, _ in marks if 0 < y < 150 and x > GUTTER]
     assert slow
     assert slow == pytest.approx([PAUSE_MS / 1000] * len(slow), abs=0.25)
+
+
+@pytest.mark.parametrize("operations_max", [2000, 200], ids=["whole", "summarised"])
+def test_a_latency_line_does_not_rise_before_its_fault(
+    chromium, tmp_path, monkeypatch, operations_max
+):
+    """Ten clients send a write every 50 ms. A kill at 2.01 s delays those in flight by a second."""
+    monkeypatch.setattr(selection, "OPERATIONS_MAX", operations_max)
+    writes = [
+        operation(ms + n / 10, "write", 1, process=n, took=1000 if ms == 2000 else 20)
+        for ms in (*range(0, 2001, 50), *range(3050, 5000, 50))
+        for n in range(10)
+    ]
+    faults = nemesis(2, "kill", '{"n1" :killed}', took=0.1), nemesis(3, "start", '{"n1" :started}')
+    write_report(tmp_path / "page.html", history_of(*writes, *faults), "register")
+    hands = chromium.open(tmp_path / "page.html")
+    hands.look("""(window.points = [], ["moveTo", "lineTo"].forEach(name =>
+      CanvasRenderingContext2D.prototype[name] = function (x, y) {
+        if (this.canvas.id === "latency") points.push([name, x, y]);
+      }))""")
+    for begin, end in ((0, 4), (1.5, 2.5)):
+        hands.look(f"points.length = 0, location.hash = 'from={begin}&to={end}'")
+        hands.look("null")
+        points, width = hands.look("[points, latency.clientWidth]")
+        kill = GUTTER + (2.01 - begin) / (end - begin) * (width - GUTTER - MARGIN)
+        slow = [(name, x) for name, x, y in points if y < 100]  # the scale is from 10 ms to 1 s
+        assert slow[0][0] == "moveTo"
+        assert kill - 0.01 <= slow[0][1] < kill + 3
 
 
 def tip_at(hands, canvas, seconds, y):

@@ -11,6 +11,7 @@ from gong.harness.report.run import write_run_report
 from gong.harness.timeline.declared import FAMILIES
 from gong.history import load
 from tests.browser.sample import write_sample
+from tests.browser.stored_runs import stored_run
 from tests.support.harness.jepsen_histories import history_of, nemesis, operation
 from tests.support.harness.scripted_run import ScriptedRun
 
@@ -45,11 +46,22 @@ def test_notices_fold_into_one_line(chromium, tmp_path):
     hands = chromium.open(write_run_report(run))
     hands.resize(1366, 768)
     shown = "document.getElementById('remarks').innerText"
-    assert hands.look(shown) == "1 other failure, 5 warnings: n2 exited"
+    failure, warnings = hands.texts("#remarks .kinds > *")
+    assert (failure, warnings[:20]) == ("1 other failure: n2 exited", "5 warnings: doubt 0,")
     assert edge(hands, "#remarks", "height") < 40
     assert edge(hands, "#scroller", "top") < ROWS_TOP_MAX
     hands.click(100, edge(hands, "#remarks", "top") + 15)
     assert "doubt 4" in hands.look(shown)
+
+
+def test_the_summary_of_folded_remarks_quotes_one_that_it_counts(chromium, tmp_path):
+    hands = chromium.open(stored_run("no-failover", tmp_path))
+    assert hands.texts("#remarks summary")[0].startswith("1 note: All times are virtual")
+    hands.resize(400, 700)
+    assert hands.look("document.documentElement.scrollWidth") == 400
+    hands.look("document.querySelector('#remarks summary').click()")
+    assert hands.texts("#remarks summary") == ["1 note"]
+    assert hands.texts("#remarks li b") == ["To accept:", "Note:"]
 
 
 def test_log_lines_with_the_values_and_many_faults_leave_room_for_the_rows(chromium, tmp_path):

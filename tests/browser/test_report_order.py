@@ -1,6 +1,7 @@
 """The report shows the linearization and the logs of what is selected, and its URL keeps the view."""
 
 import json
+from urllib.parse import parse_qs
 
 import pytest
 
@@ -37,6 +38,8 @@ def page(tmp_path_factory):
             print(f"line {number} {HOSTILE}", file=log)
             arrival = {"log": "n1.log", "time": number * 10**6, "size": log.tell()}
             print(json.dumps(arrival), file=times)
+        size = (folder / "logs" / "n2.log").write_text("elected\n")
+        print(json.dumps({"log": "n2.log", "time": 10**8, "size": size}), file=times)
     write_report(folder / "page.html", load(run.history), "kv")
     return folder / "page.html"
 
@@ -89,6 +92,36 @@ def test_the_logs_follow_the_selection(browser):
         visit(browser, f"op={index}&show=logs")
         lines = [row[-1] for row in rows(browser, "log")]
         assert lines[lines.index(f"#{index} put {index}") + 1] == f"line {2 * index + 3} {HOSTILE}"
+
+
+def test_the_logs_follow_the_view_and_the_node(browser):
+    visit(browser, "op=250&show=logs")
+    browser.place("overview")
+    for _ in range(50):
+        browser.press("ArrowLeft")
+    period = parse_qs(fragment_at_rest(browser).removeprefix("#"))
+    middle = browser.look("document.querySelector('#log [tabindex=\"0\"]').cells[0].textContent")
+    assert float(period["from"][0]) < float(middle.removesuffix(" s")) < float(period["to"][0])
+    assert period["op"] == ["250"]
+    assert {row[1] for row in rows(browser, "log") if row[1:]} == {"n1", "n2"}
+    browser.type_into("node", "n2")
+    assert rows(browser, "log") == [["0.097 s", "n2", "elected"]]
+    browser.type_into("node", "n3")
+    assert text(browser, "log-summary") == "This page has no log lines of n3."
+
+
+def test_zoom_keeps_the_selected_operation(browser):
+    visit(browser, "from=0&to=0.6&op=20")
+    for key in "++++++-":
+        browser.press(key)
+    period = parse_qs(fragment_at_rest(browser).removeprefix("#"))
+    assert 0.03 < float(period["from"][0]) < 0.0405 < float(period["to"][0]) < 0.07
+    left, top, _ = browser.place("rows")
+    for count in (1, 2):  # a double click beside the operations
+        for kind in ("mousePressed", "mouseReleased"):
+            place = {"x": left + 50, "y": top + 9, "button": "left", "clickCount": count}
+            browser.call("Input.dispatchMouseEvent", type=kind, **place)
+    assert browser.look(f"{ROOT}.selected") == "20"
 
 
 def test_a_click_brings_an_operation_into_view_and_the_url_keeps_it(browser):

@@ -16,9 +16,8 @@ function viewAsQuery() {
     for (const end of ["from", "to"]) query.set(end, Number((view[end] / TIME_UNIT).toFixed(digits)));
   }
   if (data.excerpt.key) query.set("key", "");
-  for (const [field, { names }] of Object.entries(CHOICES)) {
-    if (filter[field] >= 0) query.set(field, names[filter[field]]);
-  }
+  for (const field of FIELDS) if (filter[field] !== null) query.set(field, filter[field]);
+  if (filter.isKeyAutomatic && filter.key !== null) query.set("fit", "all-keys");
   if (focus.selected >= 0) query.set("op", operations.index[focus.selected]);
   if (grouping.value !== "process") query.set("rows", grouping.value);
   const hidden = OUTCOME_WORDS.filter((_, outcome) => !filter.outcomes[outcome]);
@@ -51,10 +50,13 @@ function followAddress() {
 function showQuery(query) {
   const rows = [...grouping.options].find((option) => option.value === query.get("rows"));
   grouping.value = rows?.value ?? "process";
-  const fields = Object.keys(CHOICES);
-  const idOf = (field) => CHOICES[field].ids.get(query.get(field) ?? data.excerpt[field]) ?? -1;
+  if (query.get("client")) query.set("process", `client ${query.get("client")}`);
+  const chosen = Object.fromEntries(FIELDS.map((field) => [field, chosenName(field, query.get(field))]));
+  const ofExcerpt = chosenName("key", data.excerpt.key);
+  if (!query.has("key") && CHOICES.key.has(ofExcerpt)) chosen.key = ofExcerpt;
   setFilters({
-    ...Object.fromEntries(fields.map((field) => [field, idOf(field)])),
+    ...chosen,
+    isKeyAutomatic: query.get("fit") === "all-keys",
     outcomes: OUTCOME_WORDS.map((word) => !(query.get("hide") ?? "").split(" ").includes(word)),
   });
   hideSeries(query.getAll("hide-latency"));
@@ -69,11 +71,10 @@ function showQuery(query) {
   const i = query.has("op") ? (positionOfIndex.get(Number(query.get("op"))) ?? -1) : -1;
   if (i >= 0 && !hasPeriod) zoomTo([i], 20);
   select(i, { reveal: !hasPeriod });
-  const unknown = fields.find((field) => query.get(field) && idOf(field) < 0);
   if (query.has("op") && i < 0) reportMissing(`operation #${query.get("op")}`);
-  else if (unknown) reportMissing(`${unknown} ${query.get(unknown)}`);
+  else if (!shown.count) element("timeline").scrollIntoView();
   else if (i >= 0) scrollToLane(i);
-  else if ([...fields, "show"].some((field) => query.has(field))) scrollToRows();
+  else if ([...FIELDS, "show"].some((field) => query.has(field))) scrollToRows();
   else if (hasPeriod) element("timeline").scrollIntoView();
 }
 
@@ -87,8 +88,7 @@ function showAtFirst() {
 }
 
 function reportMissing(what) {
-  const advice = summary ? " gong report --key, --from and --to choose other parts of the history." : "";
-  element("missing").textContent = `This page has no ${what}.${advice}`;
+  element("missing").textContent = `This page has no ${what}.${OTHER_PARTS}`;
   element("missing").hidden = false;
   element("timeline").scrollIntoView();
 }

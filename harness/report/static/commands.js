@@ -2,13 +2,26 @@
 
 /** Show the whole history, without a filter that the user has not chosen. */
 function fit() {
-  if (filter.isKeyAutomatic) setFilters({ key: -1 });
+  if (filter.isKeyAutomatic) setFilters({ key: null });
   view.fit();
 }
 
+/** Zoom around the selected operation if it is in view, so that it stays there. */
+function zoom(factor) {
+  const i = selectedInView();
+  if (i < 0) view.zoom(factor);
+  else view.zoom(factor, (Math.max(operations.call[i], view.from) + Math.min(operations.end[i], view.to)) / 2);
+}
+
+/** Show only the key of the selected operation. For a transaction, each call chooses its next key. */
+function showOnlyKey() {
+  const keys = focus.selected >= 0 ? keysOf(focus.selected) : [];
+  if (keys.length) setFilters({ key: keys[(keys.indexOf(filter.key) + 1) % keys.length] });
+}
+
 const COMMANDS = {
-  "zoom-in": () => view.zoom(2),
-  "zoom-out": () => view.zoom(0.5),
+  "zoom-in": () => zoom(2),
+  "zoom-out": () => zoom(0.5),
   "pan-left": () => view.pan(-0.25),
   "pan-right": () => view.pan(0.25),
   fit,
@@ -18,20 +31,28 @@ const COMMANDS = {
   earlier: () => stepInOrder(-1),
   later: () => stepInOrder(1),
   "zoom-selected": () => focus.selected >= 0 && zoomTo([focus.selected], 4),
-  "only-key": () => focus.selected >= 0 && setFilters({ key: operations.key[focus.selected] }),
+  "only-key": showOnlyKey,
   deselect: () => select(-1),
-  "clear-key": () => setFilters({ key: -1 }),
+  "clear-key": () => setFilters({ key: null }),
+  "clear-filters": () => {
+    scroller.focus({ preventScroll: true }); // the button disappears
+    setFilters(NO_FILTERS);
+  },
+  "jump-back": jumpBack,
+  escape: () => (isAtJump() ? jumpBack() : select(-1)),
 };
 
 const KEYS = {
   "+": "zoom-in", "=": "zoom-in", "-": "zoom-out", ArrowLeft: "pan-left", ArrowRight: "pan-right",
   0: "fit", Home: "fit", c: "counterexample", p: "previous", n: "next", z: "zoom-selected",
-  k: "only-key", a: "clear-key", Escape: "deselect", "[": "earlier", "]": "later",
+  k: "only-key", a: "clear-key", Escape: "escape", "[": "earlier", "]": "later",
 };
 
 function listenToCommands() {
   for (const button of document.querySelectorAll("button[data-command]")) {
-    button.addEventListener("click", () => COMMANDS[button.dataset.command]());
+    const command = COMMANDS[button.dataset.command];
+    const mayJump = button.dataset.command === "counterexample";
+    button.addEventListener("click", () => (mayJump ? jumpFrom(button, command) : command()));
     if (button.dataset.command === "counterexample") button.hidden = !counterexample.length;
   }
   for (const line of document.querySelectorAll("tr[data-op]")) {

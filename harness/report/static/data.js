@@ -60,10 +60,14 @@ const culprit = positionOfIndex.get(data.culprit) ?? counterexample[counterexamp
 const isSuspected = document.getElementById("suspected") !== null;
 for (const position of counterexample) operations.suspect[position] = 1;
 
-/** A client continues as another process after an unknown outcome. */
-const clientNames = [...new Set(data.clients)];
-const clientIds = new Map(clientNames.map((name, id) => [name, id]));
-const clientOfProcess = data.clients.map((name) => clientIds.get(name));
+/** The names of an operation's keys. Only a transaction has several. */
+const keysOf = (i) => (operations.key[i] >= 0 ? [operations.key[i]] : (data.operations.keys?.[i] ?? [])).map(text);
+
+/** The names of each process and of its client, which continues as another process after an unknown outcome. */
+const namesOfProcess = data.processes.map((process, id) => [String(process), `client ${data.clients[id]}`]);
+
+/** The node of a log such as `n1`, or `n1.commands`, which has the output of the commands run on it. */
+const nodeOfLog = (log) => log.split("/").at(-1).replace(/\.commands$/, "");
 
 const isReader = strings.map((text) => data.reads.includes(text.toLowerCase()));
 

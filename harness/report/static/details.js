@@ -17,7 +17,8 @@ function facts(i) {
   const add = (name, id) => id >= 0 && found.push([name, strings[id]]);
   const client = data.clients[o.process[i]];
   if (client !== String(data.processes[o.process[i]])) found.splice(2, 0, ["client", client]);
-  add("key", o.key[i]);
+  const keys = keysOf(i);
+  if (keys.length) found.push([keys.length > 1 ? "keys" : "key", keys.join(", ")]);
   add("value", o.value[i]);
   add("output", o.output[i]);
   found.push(["outcome", OUTCOME_SENTENCES[o.outcome[i]]]);

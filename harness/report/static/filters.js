@@ -2,25 +2,35 @@
 
 const SUGGESTIONS_MAX = 500; // other names can be typed
 
-/** The names among `ids` with their ids, which are positions in `names`. */
-function idsByName(ids, names) {
-  return new Map([...new Set(ids)].filter((id) => id >= 0).map((id) => [names[id], id]));
+const namesIn = (ids) => [...new Set(ids)].filter((id) => id >= 0).map(text);
+
+/** The filters that choose one name, with the names on this page. Each is a field of `filter`, a box and a part of the URL. */
+const CHOICES = {
+  key: new Set(namesIn([...operations.key, ...(data.operations.keys ?? []).flat()])),
+  process: new Set(namesOfProcess.flat()),
+  node: new Set([...namesIn(operations.node), ...data.log.map((line) => nodeOfLog(line[1]))]),
+};
+const FIELDS = Object.keys(CHOICES);
+
+/** The name that some words stand for, or null for all. An explanation writes `process 71` and `key "x"`. */
+function chosenName(field, words) {
+  const trimmed = words?.trim();
+  if (!trimmed) return null;
+  const bare = trimmed.replace(new RegExp(`^${field}\\s+`, "i"), "");
+  return [trimmed, bare, bare.replace(/^"(.+)"$/, "$1")].find((name) => CHOICES[field].has(name)) ?? bare;
 }
 
-/** The filters that choose one name. Each is a field of `filter`, a text box and a part of the URL. */
-const CHOICES = {
-  key: { names: strings, ids: idsByName(operations.key, strings) },
-  client: { names: clientNames, ids: idsByName(clientOfProcess, clientNames) },
-  node: { names: strings, ids: idsByName(operations.node, strings) },
-};
+const isUnknown = (field) => filter[field] !== null && !CHOICES[field].has(filter[field]);
+const describeChoice = (field) =>
+  field === "process" && filter.process.startsWith("client ") ? filter.process : `${field} ${filter[field]}`;
 
 /** Change some fields of `filter`. A key counts as the user's choice unless `changes` says otherwise. */
 function setFilters(changes) {
   Object.assign(filter, "key" in changes ? { isKeyAutomatic: false } : {}, changes);
-  for (const [field, { names }] of Object.entries(CHOICES)) {
-    if (!(field in changes)) continue;
-    element(field).value = names[filter[field]] ?? "";
-    element(field).setCustomValidity("");
+  for (const field of FIELDS) {
+    const box = element(field);
+    if (chosenName(field, box.value) !== filter[field]) box.value = filter[field] ?? "";
+    box.setCustomValidity(isUnknown(field) ? `no such ${field}` : "");
   }
   for (const box of document.querySelectorAll("input[data-outcome]")) {
     box.checked = filter.outcomes[box.dataset.outcome];
@@ -31,7 +41,19 @@ function setFilters(changes) {
 function rearrange() {
   arrange(grouping.value);
   if (focus.selected >= 0 && !matches(focus.selected)) select(-1);
+  element("unmatched").hidden = shown.count > 0;
+  element("unmatched-reason").textContent = shown.count ? "" : whyUnmatched() + OTHER_PARTS;
   redraw();
+}
+
+function whyUnmatched() {
+  const unknown = FIELDS.find(isUnknown);
+  if (unknown) return `This page has no ${describeChoice(unknown)}.`;
+  const outcomes = OUTCOME_WORDS.filter((_, outcome) => filter.outcomes[outcome]);
+  if (!outcomes.length) return "All outcomes are hidden.";
+  const chosen = FIELDS.filter((field) => filter[field] !== null).map(describeChoice);
+  if (outcomes.length < OUTCOME_WORDS.length) chosen.push(`outcome ${outcomes.join(" or ")}`);
+  return `No operation on this page matches ${new Intl.ListFormat("en-GB").format(chosen)}.`;
 }
 
 /** Clear the filters that hide an operation. */
@@ -46,20 +68,27 @@ function hideSeries(names) {
   }
 }
 
-function listenToChoice(field, ids) {
+function listenToChoice(field) {
   const box = element(field);
-  box.parentElement.hidden = ids.size < 2;
-  const names = [...ids.keys()].sort((a, b) => a.localeCompare(b, undefined, { numeric: true }));
+  const hasReplacements = new Set(data.clients).size < data.processes.length;
+  const names = field === "process" && !hasReplacements ? data.processes.map(String) : [...CHOICES[field]];
+  box.parentElement.hidden = names.length < 2;
+  names.sort(new Intl.Collator(undefined, { numeric: true }).compare);
   box.list.append(...names.slice(0, SUGGESTIONS_MAX).map((name) => new Option("", name)));
+  let wanted = -1; // half of a name hides the selected operation, and the whole name brings it back
+  box.addEventListener("blur", () => (wanted = -1));
   box.addEventListener("input", () => {
-    if (box.value === "" || ids.has(box.value)) setFilters({ [field]: ids.get(box.value) ?? -1 });
-    else box.setCustomValidity(`no such ${field}`);
+    if (focus.selected >= 0) wanted = focus.selected;
+    setFilters({ [field]: chosenName(field, box.value) });
+    select(wanted);
   });
 }
 
 function listenToFilters() {
-  for (const [field, { ids }] of Object.entries(CHOICES)) listenToChoice(field, ids);
-  for (const option of [...grouping.options]) if (CHOICES[option.value]?.ids.size === 0) option.remove();
+  FIELDS.forEach(listenToChoice);
+  for (const field of ["node", "key"]) {
+    if (operations[field].every((id) => id < 0)) grouping.querySelector(`[value=${field}]`).remove();
+  }
   grouping.addEventListener("change", rearrange);
   const outcomes = [...document.querySelectorAll("input[data-outcome]")];
   for (const box of outcomes) {

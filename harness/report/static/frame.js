@@ -42,9 +42,12 @@ function draw() {
   page.dataset.drawn = drawn;
   page.dataset.shown = shown.count;
   const total = summary?.count ?? operations.count;
+  const isInView = (lane) => operations.call[lane[firstEndingAfter(lane, view.from)]] <= view.to;
+  const isFiltered = 0 < shown.count && shown.count < operations.count;
+  const areElsewhere = isFiltered && !shown.rows.some((row) => row.lanes.some(isInView));
   element("count").textContent =
     `${shown.count.toLocaleString("en")} of ${total.toLocaleString("en")} operations, ` +
-    `${shown.rows.length} row${shown.rows.length === 1 ? "" : "s"}`;
+    `${shown.rows.length} row${shown.rows.length === 1 ? "" : "s"}${areElsewhere ? ", none in this period" : ""}`;
   element("details").style.setProperty("--toolbar-height", element("toolbar").offsetHeight + "px");
 }
 

@@ -10,10 +10,29 @@ const showsSeries = data.series.map(() => true);
 const FAULT_EDGES = data.bands.flatMap((band) => [band.start, bandEnd(band)]).sort((a, b) => a - b);
 const periodOf = (time) => lowerBound(FAULT_EDGES, time + 0.5);
 
+const FAULT_STARTS = data.bands.map((band) => band.start).sort((a, b) => a - b);
+
+/** The time of an operation in the quantiles. One that a fault has met in flight counts for that fault, as in latency.py. */
+function chartTime(i) {
+  const start = FAULT_STARTS[lowerBound(FAULT_STARTS, operations.call[i])];
+  return start <= operations.end[i] ? start : operations.call[i];
+}
+
+const charted = { version: -1, order: [], times: [] };
+
+/** The shown operations that succeeded, in the order of `chartTime`. */
+function chartedOperations() {
+  if (charted.version !== filter.version) {
+    const order = shown.order.filter((i) => operations.outcome[i] === OK).sort((a, b) => chartTime(a) - chartTime(b));
+    Object.assign(charted, { version: filter.version, order, times: Float64Array.from(order, chartTime) });
+  }
+  return charted;
+}
+
 /**
  * The p50 and the p99 of one series in each bucket of the visible time, or null between two lines.
  *
- * A bucket may last seconds, so a quantile is drawn at the call of the operation that has it.
+ * A bucket may last seconds, so a quantile is drawn at the time of the operation that has it.
  */
 function latencyBuckets(series, width) {
   const cache = caches[series];
@@ -22,11 +41,11 @@ function latencyBuckets(series, width) {
   const name = [first, last, width, filter.version].join();
   if (cache.name === name) return cache.value;
   const buckets = [];
-  let position = lowerBound(shown.calls, first * width);
-  for (; position < shown.count && shown.calls[position] < (last + 1) * width; position++) {
-    const i = shown.order[position];
-    if (operations.outcome[i] !== OK || seriesOf[operations.f[i]] !== series) continue;
-    const [number, period] = [Math.floor(operations.call[i] / width), periodOf(operations.call[i])];
+  const { order, times } = chartedOperations();
+  for (let position = lowerBound(times, first * width); times[position] < (last + 1) * width; position++) {
+    const i = order[position];
+    if (seriesOf[operations.f[i]] !== series) continue;
+    const [number, period] = [Math.floor(times[position] / width), periodOf(times[position])];
     const latest = buckets.at(-1);
     if (latest?.number === number && latest.period === period) latest.members.push(i);
     else buckets.push({ number, period, members: [i] });
@@ -49,7 +68,7 @@ function quantilesOf(members, period) {
   const sorted = Float64Array.from(members, latency).sort();
   const at = (share) => {
     const value = sorted[Math.ceil(share * sorted.length) - 1];
-    return [operations.call[members.find((i) => latency(i) === value)], value];
+    return [chartTime(members.find((i) => latency(i) === value)), value];
   };
   return { period, p50: at(0.5), p99: at(0.99) };
 }
@@ -170,9 +189,10 @@ function drawQuantiles(pen, buckets, y) {
     if (!bucket) return;
     const point = ([time, latency]) => [view.x(time), y(latency)];
     const [[x50, y50], [x99, y99]] = [point(bucket.p50), point(bucket.p99)];
-    if (!buckets[place - 1]) pen.moveTo(x50 - 2, y50);
-    pen.lineTo(x50, y50);
-    pen.fillRect(x99 - 4, y99, 8, 1);
+    if (buckets[place - 1]) pen.lineTo(x50, y50);
+    else pen.moveTo(x50, y50);
+    if (!buckets[place - 1] && !buckets[place + 1]) pen.lineTo(x50 + 2, y50);
+    pen.fillRect(Math.max(x99 - 4, view.x(FAULT_EDGES[periodOf(bucket.p99[0]) - 1] ?? -Infinity)), y99, 8, 1);
     if (bucket.max) pen.fillRect(...point(bucket.max), 1, 1);
   });
   pen.stroke();

@@ -94,10 +94,20 @@ function orderHint(i) {
   return `${linearization.noun}: ${stateText(ordered.before[i])} ⇒ ${stateText(ordered.after[i])}`;
 }
 
-/** The operation before (-1) or after (+1) `i` in its order, or -1. The blocked ones come last. */
+/**
+ * The operations to cross out. On the key of the explanation, that is only the one which it blames,
+ * although the order may end at another violation, or at several operations.
+ */
+const crossedOut = (order) => (orderOf(culprit) === order && order.valid === false ? [culprit] : order.blocked);
+const isCrossedOut = (i) => crossedOut(orderOf(i)).includes(i);
+
+/** The members of an order, then what cannot follow them, and then the violation if the order does not reach it. */
+const listedIn = (order) => [...new Set([...order.members, ...order.blocked, ...crossedOut(order)])];
+
+/** The operation before (-1) or after (+1) `i` in its order, or -1. */
 function neighbourInOrder(i, direction) {
   const order = orderOf(i);
-  const listed = order ? [...order.members, ...order.blocked] : [];
+  const listed = order ? listedIn(order) : [];
   return listed.includes(i) ? (listed[listed.indexOf(i) + direction] ?? -1) : -1;
 }
 
@@ -131,19 +141,13 @@ function drawOrder(pen, order, scrollTop) {
   for (const i of visible) pen.fillRect(view.x(ordered.point[i]) - 1.5, middle(i) - 1.5, 3, 3);
 }
 
-/** The operations to cross out. If the order ends at another violation, it is that of the explanation. */
-function crossedOut(order) {
-  const endsElsewhere = orderOf(culprit) === order && !order.blocked.includes(culprit);
-  const isExplained = endsElsewhere && order.blocked.length && !order.blocked.includes(focus.selected);
-  return isExplained ? [culprit] : order.blocked;
-}
-
 /** Draw the crosses, with a dashed line from the last point to each operation that cannot follow it. */
 function drawBlocked(pen, order, middle) {
   const last = order.members.at(-1);
   const since = ordered.point[last] ?? -Infinity;
   for (const i of crossedOut(order).filter((each) => shown.laneOf[each] >= 0)) {
-    const x = view.x((Math.max(since, operations.call[i]) + operations.end[i]) / 2);
+    const from = order.blocked.includes(i) ? Math.max(since, operations.call[i]) : operations.call[i];
+    const x = view.x((from + operations.end[i]) / 2);
     pen.strokeStyle = ink.suspect;
     pen.lineWidth = 1.5;
     if (order.blocked.includes(i) && shown.laneOf[last] >= 0 && ordered.position[last] === order.length - 1) {

@@ -1,15 +1,16 @@
 // The two tables below the timeline: the order of a key, and the servers' logs.
 //
-// Both follow the selected operation, or else the visible time. Each shows a window of its rows, and
-// rows at its ends move that window.
+// Both follow the selected operation while it is in view, and otherwise the visible time. Each shows a
+// window of its rows, and rows at its ends move that window.
 
 const WINDOW_ROWS = 120;
 const LABEL_MAX = 60; // the details have the whole result
+const LATER_VIOLATION = "⋮ The order ends here. The explanation is about this operation, which it does not reach:";
 const panel = { name: orders.length ? "order" : "logs", order: orders[0], around: null, drawn: "" };
 
 /** The order that is listed and drawn: that of the selection, of the chosen key, or the last one. */
 function currentOrder() {
-  const i = focus.selected >= 0 ? focus.selected : filter.key >= 0 ? shown.order.find(orderOf) : -1;
+  const i = focus.selected >= 0 ? focus.selected : filter.key !== null ? shown.order.find(orderOf) : -1;
   panel.order = orderOf(i) ?? panel.order;
   return panel.order;
 }
@@ -58,14 +59,16 @@ function fillOrder() {
   const order = currentOrder();
   const onlyChanges = element("changes").checked;
   const isListed = (i) => !onlyChanges || ordered.before[i] !== ordered.after[i] || i === focus.selected;
-  const items = [...order.members.filter(isListed), ...order.blocked];
-  const time = focus.selected >= 0 ? operations.call[focus.selected] : view.from;
-  let anchor = items.indexOf(focus.selected);
+  const items = listedIn(order).filter((i) => ordered.position[i] < 0 || isCrossedOut(i) || isListed(i));
+  const selected = selectedInView();
+  const time = selected >= 0 ? operations.call[selected] : view.from;
+  let anchor = items.indexOf(selected);
   if (anchor < 0) anchor = items.findIndex((i) => operations.end[i] >= time);
   chooseOrder(order);
   element("order-summary").textContent = orderSummary(order);
   fillWindow(element("order"), items, anchor < 0 ? items.length - 1 : anchor, (i, previous) => {
     const position = ordered.position[i];
+    if (position < 0 && !order.blocked.includes(i)) return [spanningRow(LATER_VIOLATION, "gap"), orderRow(i)];
     const skipped = onlyChanges ? 0 : position - (ordered.position[previous] ?? -1) - 1;
     const gap = `⋮ ${skipped.toLocaleString("en")} operations that are not in this page`;
     return [...(skipped > 0 ? [spanningRow(gap, "gap")] : []), orderRow(i)];
@@ -75,16 +78,17 @@ function fillOrder() {
 function orderRow(i) {
   const isPlaced = ordered.position[i] >= 0;
   const process = data.processes[operations.process[i]];
+  const isBlocked = orderOf(i).blocked.includes(i);
   const row = tableRow([
-    isPlaced ? ordered.position[i] + 1 : "✗",
+    `${isCrossedOut(i) ? "✗" : ""} ${isPlaced ? ordered.position[i] + 1 : ""}`.trim(),
     isPlaced && linearization.hasPoints && hasClock ? formatTime(ordered.point[i], pointStep(i)) : "",
     `#${operations.index[i]} ${shorten(label(i), LABEL_MAX)}`,
     process,
-    isPlaced ? stateText(ordered.before[i]) : orderOf(i).last,
-    isPlaced ? stateText(ordered.after[i]) : "impossible",
+    isPlaced ? stateText(ordered.before[i]) : isBlocked ? orderOf(i).last : "",
+    isPlaced ? stateText(ordered.after[i]) : isCrossedOut(i) ? "impossible" : "cannot follow",
   ]);
   row.dataset.item = i;
-  row.classList.toggle("blocked", !isPlaced);
+  row.classList.toggle("blocked", isCrossedOut(i));
   row.classList.toggle("unchanged", isPlaced && ordered.before[i] === ordered.after[i]);
   row.classList.toggle("selected", i === focus.selected);
   return onActivate(row, () => select(i, { reveal: true, zoom: true }));
@@ -104,20 +108,20 @@ function orderOption(order) {
 }
 
 function fillLogs() {
-  const i = focus.selected;
-  const items = data.log.slice();
+  const i = selectedInView();
+  const items = data.log.filter((line) => filter.node === null || nodeOfLog(line[1]) === filter.node);
   const time = i >= 0 ? operations.call[i] : (view.from + view.to) / 2;
-  const anchor = lowerBound(LOG_TIMES, time);
+  const anchor = lowerBound(items.map((line) => line[0]), time);
+  const ofNode = filter.node === null ? "" : ` of ${filter.node}`;
+  const said = items.length ? `The lines${ofNode} around ${formatTime(time)}.` : `This page has no log lines${ofNode}.`;
   if (i >= 0) items.splice(anchor, 0, [time, "selected", `#${operations.index[i]} ${label(i)}`, 0, true]);
-  element("log-summary").textContent = `The lines around ${formatTime(time)}.`;
+  element("log-summary").textContent = said;
   fillWindow(element("log"), items, anchor, ([at, source, words, followsGap, isSelection]) => {
     const row = tableRow([formatTime(at), source, words], isSelection ? "selected" : followsGap ? "gap" : "");
     row.dataset.item = [at, source, words].join();
     return [onActivate(row, () => showTime(at))];
   });
 }
-
-const LOG_TIMES = data.log.map((line) => line[0]);
 
 function fillPanel() {
   for (const tab of document.querySelectorAll("button[data-panel]")) {
@@ -131,7 +135,7 @@ function fillPanel() {
 /** Fill the visible table again if what it follows has changed. */
 function followWithPanel() {
   if (!element("panels")) return;
-  const followed = focus.selected >= 0 ? [focus.selected] : [view.from, view.to, filter.key];
+  const followed = [focus.selected, filter.node, ...(selectedInView() >= 0 ? [] : [view.from, view.to, filter.key])];
   const drawn = [panel.name, element("changes")?.checked, orders.indexOf(currentOrder()), ...followed].join();
   if (drawn === panel.drawn) return;
   panel.drawn = drawn;
@@ -153,9 +157,8 @@ function listenToPanels() {
   element("order-key").parentElement.hidden = orders.length < 2;
   element("order-key").addEventListener("change", (event) => {
     panel.order = orders[event.target.value];
-    const keys = new Set([...panel.order.members, ...panel.order.blocked].map((i) => operations.key[i]));
     select(-1);
-    setFilters({ key: keys.size === 1 ? [...keys][0] : -1 });
+    setFilters({ key: commonKey(listedIn(panel.order)) });
   });
   element("order").classList.toggle("timeless", !(hasClock && linearization.hasPoints));
   element("changes").addEventListener("change", redraw);

@@ -32,7 +32,12 @@ function listen(canvas, { at = () => -1, hint = () => "" } = {}) {
   });
   canvas.addEventListener("pointercancel", () => (drag = null));
   canvas.addEventListener("pointerleave", () => hover(null, -1, ""));
-  canvas.addEventListener("dblclick", (event) => view.zoom(4, view.time(event.offsetX)));
+  let selected = -1; // before a double click, whose first click may clear the selection
+  canvas.addEventListener("mousedown", (event) => event.detail === 1 && (selected = focus.selected));
+  canvas.addEventListener("dblclick", (event) => {
+    if (focus.selected < 0) select(selected);
+    view.zoom(4, view.time(event.offsetX));
+  });
   canvas.addEventListener("wheel", onWheel, { passive: false });
 }
 

@@ -4,8 +4,8 @@ const ROW_STEPS = { ArrowUp: -1, ArrowDown: 1, PageUp: -5, PageDown: 5 };
 
 function onActivate(row, action) {
   row.tabIndex = -1;
-  row.addEventListener("click", action);
-  row.addEventListener("keydown", (event) => event.key === "Enter" && action());
+  row.addEventListener("click", () => jumpFrom(row, action));
+  row.addEventListener("keydown", (event) => event.key === "Enter" && jumpFrom(row, action));
   return row;
 }
 

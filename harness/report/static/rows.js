@@ -3,7 +3,7 @@
 // Operations in one lane never overlap, so a lane is sorted by both call time and end time, and
 // binary search finds the visible operations.
 
-const NO_FILTERS = { key: -1, client: -1, node: -1, outcomes: [true, true, true] };
+const NO_FILTERS = { key: null, process: null, node: null, outcomes: [true, true, true] };
 const filter = { ...NO_FILTERS, isKeyAutomatic: false, version: 0 };
 const shown = { rows: [], lanes: 0, order: [], times: [[], [], []], count: 0, laneOf: [], arrangement: "" };
 
@@ -28,9 +28,9 @@ function rowLabel(row) {
 
 /** For each filter, whether it lets an operation through. */
 const TESTS = {
-  key: (i) => filter.key < 0 || operations.key[i] === filter.key,
-  client: (i) => filter.client < 0 || clientOfProcess[operations.process[i]] === filter.client,
-  node: (i) => filter.node < 0 || operations.node[i] === filter.node,
+  key: (i) => filter.key === null || keysOf(i).includes(filter.key),
+  process: (i) => filter.process === null || namesOfProcess[operations.process[i]].includes(filter.process),
+  node: (i) => filter.node === null || text(operations.node[i]) === filter.node,
   outcomes: (i) => filter.outcomes[operations.outcome[i]],
 };
 const ALL_TESTS = Object.values(TESTS);
@@ -38,7 +38,7 @@ const matches = (i) => ALL_TESTS.every((test) => test(i));
 
 /** Apply the filters, group into rows, and give each operation a lane. */
 function arrange(grouping) {
-  const arrangement = [grouping, ...Object.keys(TESTS).map((field) => filter[field])].join();
+  const arrangement = JSON.stringify([grouping, ...Object.keys(TESTS).map((field) => filter[field])]);
   if (arrangement === shown.arrangement) return;
   shown.arrangement = arrangement;
   const nameOf = GROUPINGS[grouping];

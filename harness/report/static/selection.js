@@ -18,6 +18,12 @@ function select(i, { reveal = false, zoom = false } = {}) {
   redraw();
 }
 
+/** The selected operation, or -1 if there is none or the user has moved the view away from it. */
+function selectedInView() {
+  const i = focus.selected;
+  return i >= 0 && operations.call[i] <= view.to && operations.end[i] >= view.from ? i : -1;
+}
+
 function bringIntoView(i, zoom) {
   const [call, end, span] = [operations.call[i], operations.end[i], view.to - view.from];
   if (zoom && end > call && view.x(end) - view.x(call) < POINT_WIDTH_MIN) zoomTo([i], 8);
@@ -67,12 +73,16 @@ function zoomTo(members, pad = 0.6) {
   view.set(from - room, to + room);
 }
 
+/** The name of the key that all these operations are on, or null. */
+function commonKey(members) {
+  const keys = new Set(members.map((i) => operations.key[i]));
+  return (keys.size === 1 && text([...keys][0])) || null;
+}
+
 /** Zoom to the counterexample and keep only the key it is about. With `reveal`, the page may scroll. */
 function showCounterexample({ reveal = true } = {}) {
   if (!counterexample.length) return;
-  const keys = new Set(counterexample.map((i) => operations.key[i]));
-  const key = keys.size === 1 ? operations.key[counterexample[0]] : -1;
-  setFilters({ ...NO_FILTERS, key, isKeyAutomatic: true });
+  setFilters({ ...NO_FILTERS, key: commonKey(counterexample), isKeyAutomatic: true });
   zoomTo(counterexample);
   select(culprit, { reveal });
   scrollRowsTo(culprit);

@@ -4,8 +4,9 @@
 // time lies within one stretch whose operations are all embedded.
 
 const summary = data.summary;
+const OTHER_PARTS = summary ? " gong report --key, --from and --to choose other parts of the history." : "";
 
-/** Whether a chart of [from, to] must be drawn from the totals. They cannot be filtered by key, client or node. */
+/** Whether a chart of [from, to] must be drawn from the totals. They cannot be filtered by key, process or node. */
 const usesSummary = (from, to) =>
   summary !== null && !summary.stretches.some(([begin, end]) => begin <= from && to <= end);
 
@@ -17,13 +18,17 @@ function endedBy(outcome, time) {
   return counts[before] + (place - before) * (counts[Math.ceil(place)] - counts[before]);
 }
 
-/** The latency of each visible interval, or null for an interval without an ok operation. */
+/** The latency of each visible interval, with null between two lines. No line leads into a fault. */
 function summarisedLatency(series) {
   const first = Math.max(Math.floor(view.from / summary.width) - 1, 0);
-  return summary.latency[series].slice(first, view.to / summary.width + 2).map((each, number) => {
-    const middle = (first + number + 0.5) * summary.width;
-    const period = [middle - summary.width / 2, middle + summary.width / 2];
-    return each && { period, p50: [middle, each[0]], p99: [middle, each[1]], max: [middle, each[2]] };
+  return summary.latency[series].slice(first, view.to / summary.width + 2).flatMap((each, number) => {
+    if (!each) return [null];
+    const period = [first + number, first + number + 1].map((bound) => bound * summary.width);
+    const fault = FAULT_STARTS[lowerBound(FAULT_STARTS, period[1]) - 1];
+    const hasFault = fault >= period[0];
+    const time = Math.max((period[0] + period[1]) / 2, hasFault ? fault : 0);
+    const bucket = { period, p50: [time, each[0]], p99: [time, each[1]], max: [time, each[2]] };
+    return hasFault ? [null, bucket] : [bucket];
   });
 }
 

@@ -38,7 +38,7 @@ function drawTimeline(canvas, scrollTop, height) {
     });
   }
   paint(pen);
-  const hasOneOrder = focus.selected >= 0 || filter.key >= 0 || orders.length === 1;
+  const hasOneOrder = focus.selected >= 0 || filter.key !== null || orders.length === 1;
   drawOrder(pen, hasOneOrder ? currentOrder() : null, scrollTop);
   drawFocus(pen, scrollTop);
   drawSteps(pen, scrollTop);
