@@ -20,7 +20,7 @@ from gong.introspection.ownership import is_installed
 
 _RUNNERS: Final = re.compile(
     r"(python|pypy)[\d.]*t?|(ba|da|z)?sh|node|deno|bun|tsx|ts-node|java|dotnet|ruby|perl|php|lua"
-    r"|elixir|escript|env|nice|stdbuf|uv"
+    r"|elixir|escript|env|nice|setpriv|stdbuf|uv"
 )
 """Programs whose first operand is the code to run."""
 _WITH_VALUES: Final = ("-X", "-W", "-n", "-r", "--require", "--import")

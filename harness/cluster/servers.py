@@ -18,6 +18,7 @@ from dataclasses import dataclass, field, replace
 from inspect import ismethod
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
+from stat import S_IMODE
 from typing import Any, Final, Protocol
 
 import trio
@@ -175,6 +176,8 @@ async def launch_of(
         shutdown = replace(shutdown, signal=container.container.image.config.stop_signal)
     environment = environment_in(container) | given
     if container is None:
+        if is_first:
+            _close_to_third_users(node.data)
         project = Project.of(system, node)
         command = project.resolve(command, environment.get("PATH"))
         if root := project.import_root(command):
@@ -185,6 +188,14 @@ async def launch_of(
     if system.keeps_input_open and not streams:
         streams = _silent_input(), os.open(node.log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
     return Launch(command, environment, node.data, streams, shutdown, container)
+
+
+def _close_to_third_users(data: Path) -> None:
+    """Protect a directory that root has given to the server's account. Those above it are open."""
+    if os.geteuid() == 0:
+        status = data.stat()
+        if status.st_uid != 0 and S_IMODE(status.st_mode) == 0o755:  # the adapter has set no mode
+            data.chmod(0o700)
 
 
 def _silent_input() -> int:

@@ -25,6 +25,8 @@ def scratch_directory(out: Path) -> Iterator[Path]:
         if other.is_dir() and any(other.glob("*")):  # an empty one may be about to be locked
             remove_if_abandoned(other)
     with tempfile.TemporaryDirectory(prefix=_PREFIX, dir=out) as name, in_use(Path(name)):
+        if os.geteuid() == 0:  # a server may run under another account, which must pass through
+            Path(name).chmod(0o711)
         yield out / Path(name).name
 
 
