@@ -80,6 +80,8 @@ def says_error(reply: str, error_start: str = _ERROR_START) -> bool:
 class _Client(ABC):
     error_start = _ERROR_START
     """A regular expression for the start of a reply that is certainly no success."""
+    _status = ""
+    """A regular expression for what precedes the body of a reply."""
 
     @abstractmethod
     def send(self, request: Any) -> str:  # noqa: ANN401 - a string, or the words of a command
@@ -88,6 +90,23 @@ class _Client(ABC):
     def is_error(self, reply: str) -> bool:
         """Return whether a reply is certainly no success. The names in a JSON object are not its text."""
         return says_error(reply, self.error_start)
+
+    def field(self, reply: str, path: str = "") -> str:
+        """Return what a reply's JSON body has at a path such as `nodes.0.name`, or the whole body.
+
+        Anything but a string is returned as JSON. The result is "" after an error, or without that field.
+        """
+        if self.is_error(reply):
+            return ""
+        body = re.sub(f"^{self._status}", "", reply)
+        steps = re.findall(r"[^.\[\]]+", path.removeprefix("$"))
+        try:
+            value = json.loads(body)
+            for step in steps:
+                value = value[int(step) if isinstance(value, list) else step]
+        except ValueError, LookupError, TypeError:
+            return "" if steps else body
+        return value if isinstance(value, str) else json.dumps(value)
 
     def send_until_accepted(self, request: str | Sequence[object], within_s: float = 20) -> str:
         """Repeat a request, such as one that adds a node, until its reply is no error.
@@ -189,6 +208,7 @@ class HttpClient(TextClient):
     """Sends `METHOD PATH [BODY]`, and returns `STATUS [BODY]`, or `STATUS LOCATION` for a redirect."""
 
     error_start = r"[^2]"
+    _status = r"\d+ ?"
     headers: Mapping[str, str] = {}
     """Further headers, which may contain `{nonce}`. The default content type suits the body."""
 
@@ -260,6 +280,7 @@ class RespClient(TextClient):
     """Sends words as a Redis command. Returns `+OK`, `-ERR …`, `:1`, `$` and a string, or `(nil)`."""
 
     error_start = r"-"
+    _status = r"[+:$]"
     has_quoted_words = False
     """Whether quotes enclose a word, as in `redis-cli`. Otherwise, they are sent to the server."""
 
@@ -281,6 +302,7 @@ class CommandClient(_Client):
     """
 
     error_start = r"[^0]"
+    _status = r"\d+ ?"
     timeout_s: float = 4
     """The time after which the program and all its children are killed."""
     directory = Path()

@@ -7,16 +7,19 @@ import textwrap
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
+from tempfile import gettempdir
 from typing import Any, Final
 
 import click
 lazy import trio
 
+from gong.harness.cli.numbers import SECONDS
 from gong.harness.first_test.requests import CLIENTS, Requests
+lazy from gong.harness.adapters.accounts import Account
 lazy from gong.harness.cli import ExitCode, InputError
 lazy from gong.harness.cluster.interface import System
 lazy from gong.harness.concurrency.interrupts import until_signal
-lazy from gong.harness.errors import StartError
+lazy from gong.harness.errors import NeverHealthy, StartError, as_input_error
 lazy from gong.harness.first_test.command import Command
 lazy from gong.harness.first_test.lessons import Lessons
 lazy from gong.harness.first_test.probe import Exchange, TrialFailed
@@ -32,7 +35,7 @@ Example:
     --command './server --id {id} --listen {address} --peers {others}'
 
 \b
-Placeholders of the command, of --file and of --join:
+Placeholders of the command, --file, --join, --setup and --leader-…:
   {id} {id-1} {name}           1, 2, 3 or 0, 1, 2 or n1, n2, n3
   {address} {host} {port}      where the node must listen for clients
   {address.raft} {port.raft}   a further port, with any name
@@ -54,7 +57,8 @@ Exit status: 0 the file was written, 2 the cluster did not start or serve, 254 i
 _WIDTH: Final = 79
 _SHOWN_MAX: Final = 300
 _LOG_ROLES: Final = (
-    "If a node logs and flushes a line when it wins, pass --leader, or edit `leads`."
+    "If a node can say which node leads, pass --leader-request. If it logs and flushes a line when "
+    "it wins, pass --leader. You can also edit `leads`."
 )
 _LATE_LEADER: Final = (
     "The test finds a new leader by a request, and so only after its first commit. A search "
@@ -100,9 +104,30 @@ _NO_LEADER: Final = (
 )
 @click.option("--join", metavar="REQUEST", help="The request to n1 that adds each other node.")
 @click.option(
+    "--setup",
+    multiple=True,
+    metavar="REQUEST",
+    help="A request that n1 gets once, after the joins, for example to create a table.",
+)
+@click.option("--leader-request", metavar="REQUEST", help="Asks a node which node leads.")
+@click.option(
+    "--leader-path",
+    metavar="PATH[=VALUE]",
+    help="The place in that JSON reply at which the leader has its name, its address, true or VALUE.",
+)
+@click.option(
     "--leader",
     metavar="REGEX",
-    help='Matches the roles that a node logs. It leads if the last match contains "leader".',
+    help='Matches the roles that a node logs. It leads if the last match contains "leader". With '
+    "--leader-request, it matches the leader's reply instead.",
+)
+@click.option("--user", metavar="NAME", help="Run the servers as this user if gong runs as root.")
+@click.option(
+    "--start-timeout",
+    "timeout_s",
+    type=SECONDS,
+    metavar="SECONDS",
+    help="How long a node may take to start, and the cluster to form, if 30 s are too short.",
 )
 @click.option(
     "--nodes",
@@ -123,7 +148,9 @@ def command(
     files: Sequence[str],
     leader: str | None,
     nodes: int,
-    **others: str | None,
+    user: str | None,
+    timeout_s: float | None,
+    **others: Any,  # noqa: ANN401 - the further requests
 ) -> ExitCode:
     """Write a test for your own key-value server.
 
@@ -131,41 +158,64 @@ def command(
     the replies that it saw. Without --put and --get, it writes a skeleton for any other client.
     """
     _require_new(file)
-    start = Command(template, files)
+    start = Command(template, files, user=user, timeout_s=timeout_s)
     _require_pattern("--leader", leader)
     _require_pattern("--written", others["written"])
-    name = shlex.quote(str(file))
+    arguments = shlex.join([str(file), *_place_for_runs(user)])
     if put is None and get is None:
-        if flag := next((flag for flag, given in others.items() if given is not None), None):
+        if name := next((name for name, given in others.items() if given), None):
+            flag = f"--{name.replace('_', '-')}"
             raise InputError(
-                f"--{flag} needs --put and --get; in a skeleton, write the method yourself"
+                f"{flag} needs --put and --get; in a skeleton, write the method yourself"
             )
         _write(file, skeleton(start, nodes, leader))
         echo(f"Wrote {file}. Fill in its Client, and then check it:")
-        echo(f"  gong run {name} --conformance")
+        echo(f"  gong run {arguments} --conformance")
         return ExitCode.VALID
     if put is None or get is None:
         raise InputError("pass both --put and --get, or neither for a skeleton")
-    requests = Requests.parse(api, put=put, get=get, headers=headers, **others)
+    requests = Requests.parse(
+        api, put=put, get=get, headers=headers, leader_pattern=leader, **others
+    )
     echo(f"Starting {count_of(nodes, 'node')}, and writing a few keys …", err=True)
-    adapter = _adapter(file, start, nodes)
-    trial = Trial(adapter, requests, leader=leader, directory=file.absolute().parent)
+    adapter, in_log = _adapter(file, start, nodes), None if requests.leader else leader
+    trial = Trial(adapter, requests, leader=in_log, directory=file.absolute().parent)
     try:
         lessons = trio.run(_learn, trial)
     except (StartError, TrialFailed) as error:
-        echo(f"{error}\n\nWrote no file. `gong init --help` lists the placeholders.")
+        advice = _advice(error, start)
+        echo(f"{error}\n\n{advice}Wrote no file. `gong init --help` lists the placeholders.")
         return ExitCode.UNDECIDED
     _write(file, complete_test(start, nodes, requests, lessons))
-    reads_log = bool(lessons.leader or lessons.roles)
-    if nodes > 1 and not reads_log:
+    knows_leader = bool(requests.leader or lessons.leader or lessons.roles)
+    if nodes > 1 and not knows_leader:
         lessons.notes.append(_LATE_LEADER if lessons.leader_serves else _NO_LEADER)
     for note in lessons.notes:
         echo(textwrap.fill(note, _WIDTH, break_on_hyphens=False) + "\n")
-    has_leader = nodes > 1 and (reads_log or lessons.leader_serves)
+    has_leader = nodes > 1 and (knows_leader or lessons.leader_serves)
     echo(f"Wrote {file}. Read it, and then try:")
-    echo(f"  gong run {name} --faults {'kill-leader' if has_leader else 'kill'}")
-    echo(f"  gong search {name}")
+    echo(f"  gong run {arguments} --faults {'kill-leader' if has_leader else 'kill'}")
+    echo(f"  gong search {arguments}")
     return ExitCode.VALID
+
+
+def _place_for_runs(user: str | None) -> list[str]:
+    """Return the option that keeps the runs within the reach of the servers' user, if they need one."""
+    if user is None:
+        return []
+    account, temporary = Account(user), Path(gettempdir())
+    with as_input_error(StartError, where="--user"):
+        if closed := account.first_closed(temporary):
+            raise InputError(f"--user: {user} cannot enter {closed}; set TMPDIR to another place")
+        return ["--out", "/var/tmp/runs"] if account.first_closed(Path.cwd()) else []  # noqa: S108
+
+
+def _advice(error: Exception, start: Command) -> str:
+    if isinstance(error, NeverHealthy):
+        return "If the server only needs longer, pass --start-timeout.\n"
+    if isinstance(error, StartError) and start.user is None and os.geteuid() == 0:
+        return "If the server refuses to run as root, pass --user nobody.\n"
+    return ""
 
 
 def _require_pattern(flag: str, pattern: str | None) -> None:

@@ -18,8 +18,16 @@ from gong.harness.first_test.placeholders import (
 class Command:
     """How to start a node. The constructor raises InputError."""
 
-    def __init__(self, template: str, files: Sequence[str] = ()) -> None:
-        """Each of the `files` is `NAME=TEMPLATE`."""
+    def __init__(
+        self,
+        template: str,
+        files: Sequence[str] = (),
+        *,
+        user: str | None = None,
+        timeout_s: float | None = None,
+    ) -> None:
+        """Each of the `files` is `NAME=TEMPLATE`. `timeout_s` replaces the usual limit of a start."""
+        self.user, self.timeout_s = user, timeout_s
         self._pieces = Translator("--command").split_command(template)
         self.file_lines = _lines_for(files)
         """The statements that write the files."""
@@ -36,7 +44,7 @@ class Command:
         self.needs_shlex = "shlex.quote(" in source
 
     def lines(self, *, is_first: bool = False) -> list[str]:
-        """Return the body of a method that returns the command as one string."""
+        """Return the body of a method that returns the command."""
         translator = Translator("--command")
         parts: list[str | Code] = []
         for index, piece in enumerate(self._pieces):
@@ -52,7 +60,8 @@ class Command:
                 parts += [quote, translator.part(piece), quote]
             elif self._ends_word(index):
                 parts[-1] = str(parts[-1]).removesuffix(" ")
-        return [*translator.lines, f"return {string(*parts)}"]
+        command = f"USER.command({string(*parts)})" if self.user else string(*parts)
+        return [*translator.lines, f"return {command}"]
 
     def _ends_word(self, index: int) -> bool:
         following = self._pieces[index + 1 :]

@@ -160,7 +160,10 @@ class Translator:
         elif name in ("id", "name", "host", "data") and not port:
             source = f"{node}.{'number' if name == 'id' else name}"
         else:
-            raise InputError(f"{self._flag}: {{{text}}} is not a placeholder; use {_KNOWN}")
+            raise InputError(
+                f"{self._flag}: {{{text}}} is not a placeholder; use {_KNOWN}. If the brace is "
+                "text, put a space after it"
+            )
         if sign and name not in ("id", "port"):
             raise InputError(f"{self._flag}: {{{text}}}: only an id or a port is a number")
         return Code(f"{source} {sign} {int(amount)}" if sign else source)

@@ -1,5 +1,6 @@
 """Send single requests to a new cluster, and wait until it serves."""
 
+import re
 import shlex
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
@@ -13,7 +14,7 @@ import trio
 
 from gong.harness.adapters import Node, System
 from gong.harness.adapters.connection import connect
-from gong.harness.adapters.text_clients import UnexpectedReply
+from gong.harness.adapters.text_clients import TextClient, UnexpectedReply
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.first_test.patterns import matches_any, trial_value
@@ -72,12 +73,13 @@ class Probe:
         self._directory = directory
 
     async def begin(self, within_s: float) -> Exchange:
-        """Join the nodes, and return the first read that finds a write. Raises TrialFailed."""
+        """Form the cluster, and return the first read that finds a write. Raises TrialFailed."""
         began = trio.current_time()
         if self.requests.api == "lines":
             await ask(self._find_framing)
         if self.requests.join:
             await self._join(self.requests.join, within_s)
+        await self._set_up(within_s)
         found = await self._wait_first_write(within_s)
         self.failover_s = min(2 * (trio.current_time() - began) + self.candidacy_s, within_s)
         return found
@@ -117,6 +119,35 @@ class Probe:
                     f"describe the new node. The log of {first.name}: "
                     f"{self.cluster.last_words(first.number)}"
                 ) from error
+
+    async def _set_up(self, within_s: float) -> None:
+        first = self.cluster.places[0]
+        client = self._client(first)
+        client.timeout_s = within_s / 2
+        for code in self.requests.setup:
+            request = code.evaluate(client=client, node=first)
+            try:
+                await ask(client.send_until_accepted, request, within_s)
+            except UnexpectedReply as error:
+                raise TrialFailed(
+                    f"{first.name} did not accept a request of --setup: {error}\nCheck it, or "
+                    f"raise --start-timeout. The log of {first.name}: "
+                    f"{self.cluster.last_words(first.number)}"
+                ) from error
+
+    async def ask_for_leader(self) -> tuple[list[Node], list[Exchange]]:
+        """Return the nodes that lead by their own replies to `--leader-request`, and all replies."""
+        code, test = self.requests.leader, self.requests.leader_test
+        assert code is not None
+        assert test is not None
+        leaders, exchanges = [], []
+        for node in self.cluster.places:
+            client = self._client(node, follows_redirects=False)
+            exchange = await self._exchange(client, code.evaluate(client=client, node=node))
+            exchanges.append(exchange)
+            if test.evaluate(client=client, node=node, reply=exchange.reply or "", re=re) == "True":
+                leaders.append(node)
+        return leaders, exchanges
 
     async def _wait_first_write(self, within_s: float) -> Exchange:
         deadline = trio.current_time() + within_s
@@ -165,7 +196,8 @@ class Probe:
             )
         return (
             "If no node leads, check the IDs and the list of peers in --command. Otherwise, "
-            "change --put or --get. For a server of integers, use {key.int} or {value.int}. If one "
+            "change --put or --get, or pass --setup if they need a table or a database. For a "
+            "server of integers, use {key.int} or {value.int}. If one "
             "of these replies acknowledges a write, pass its pattern as --written."
         )
 
@@ -224,8 +256,13 @@ class Probe:
                 break
         return reads
 
-    def _client(self, node: Node) -> Any:  # noqa: ANN401 - its type decides that of a request
-        client = CLIENTS[self.requests.api](node)
+    def _client(self, node: Node, *, follows_redirects: bool = True) -> Any:  # noqa: ANN401 - its type decides that of a request
+        kind = CLIENTS[self.requests.api]
+        client = (
+            kind(node, follows_redirects=follows_redirects)
+            if issubclass(kind, TextClient)
+            else kind(node)
+        )
         vars(client).update(
             self.attributes, timeout_s=System.operation_timeout_s, directory=self._directory
         )
@@ -236,7 +273,17 @@ class Probe:
     ) -> Exchange:
         client = self._client(node)
         request = code.evaluate(self=client, key=key, **values)
-        began = trio.current_time()
+        return await self._exchange(client, request, key=key, expected=expected)
+
+    async def _exchange(
+        self,
+        client: Any,  # noqa: ANN401 - see `_client`
+        request: str | list[str],
+        *,
+        key: str = "",
+        expected: str = "",
+    ) -> Exchange:
+        node, began = client.node, trio.current_time()
         reply, problem = None, "no reply in time"
         with trio.move_on_after(System.operation_timeout_s):
             try:

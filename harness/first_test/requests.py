@@ -13,7 +13,7 @@ from gong.harness.adapters.text_clients import (
     TextClient,
 )
 from gong.harness.errors import InputError
-from gong.harness.first_test.literals import Code, string
+from gong.harness.first_test.literals import Code, raw_string, string
 from gong.harness.first_test.placeholders import Translator
 
 CLIENTS: Final[dict[str, type[TextClient | CommandClient]]] = {
@@ -22,6 +22,9 @@ CLIENTS: Final[dict[str, type[TextClient | CommandClient]]] = {
     "resp": RespClient,
     "command": CommandClient,
 }
+BEGIN_SHARE: Final = 2 / 3
+"""The share of a start's time limit for which a request that forms the cluster is repeated. The error
+of a wrong request is then its reply, and not that limit."""
 _PLACEHOLDER: Final = re.compile(r"\{([\w.]+)\}")
 _CODE: Final = {
     "key": Code("key"),
@@ -50,7 +53,7 @@ class Request(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Requests:
-    """How to read and change a key, and how to add a node."""
+    """How to read and change a key, how to form the cluster, and how to ask for its leader."""
 
     api: str
     put: Request
@@ -58,6 +61,11 @@ class Requests:
     delete: Request | None
     cas: Request | None
     join: Request | None
+    setup: Sequence[Request]
+    """The requests to the first node that follow the joins."""
+    leader: Request | None
+    leader_test: Request | None
+    """Whether `node` leads, given a `client` and its `reply` to `leader`."""
     written: str | None
     """The user's pattern for the replies that acknowledge a write."""
     attributes: dict[str, object]
@@ -68,7 +76,8 @@ class Requests:
     @property
     def assumes_localhost(self) -> bool:
         """Whether a request names a node by its port alone."""
-        requests = filter(None, (self.put, self.get, self.delete, self.cas, self.join))
+        of_cluster = self.join, *self.setup, self.leader
+        requests = filter(None, (self.put, self.get, self.delete, self.cas, *of_cluster))
         sources = (" ".join([*each.lines, each.expression]) for each in requests)
         return any(
             ".port(" in each and not re.search(r"\.(host|address)", each) for each in sources
@@ -86,14 +95,20 @@ class Requests:
         headers: Sequence[str] = (),
         join: str | None = None,
         written: str | None = None,
+        setup: Sequence[str] = (),
+        leader_request: str | None = None,
+        leader_path: str | None = None,
+        leader_pattern: str | None = None,
     ) -> Self:
         """Validate the options of `gong init`. Raises InputError."""
         if headers and api != "http":
             raise InputError("--header is for --api http")
+        if leader_path is not None and leader_request is None:
+            raise InputError("--leader-path needs --leader-request")
         attributes: dict[str, object] = {}
         if headers:
             attributes["headers"] = dict(map(_header, headers))
-        templates = filter(None, (put, get, delete, cas, join))
+        templates = filter(None, (put, get, delete, cas, join, *setup, leader_request))
         if api == "resp" and any(re.search(r"\s[\"']", text) for text in templates):
             attributes["has_quoted_words"] = True
         has_integer_values = "{value.int}" in put
@@ -113,7 +128,14 @@ class Requests:
             if cas is None
             else _about_key(api, "--cas", cas, needed=["key", "old", "value"]),
             written=written,
-            join=None if join is None else _joining(api, join),
+            join=None if join is None else _about_node(api, "--join", join),
+            setup=[_about_node(api, "--setup", each) for each in setup],
+            leader=None
+            if leader_request is None
+            else _about_node(api, "--leader-request", leader_request),
+            leader_test=None
+            if leader_request is None
+            else _leader_test(leader_path, leader_pattern),
             attributes=attributes,
             has_integer_values=has_integer_values,
         )
@@ -140,11 +162,29 @@ def _about_key(api: str, flag: str, template: str, *, needed: list[str]) -> Requ
     return Request([], string(*(_CODE[piece] if index % 2 else piece for index, piece in pieces)))
 
 
-def _joining(api: str, template: str) -> Request:
-    translator = Translator("--join", own={"nonce": Code("client.nonce()")})
+def _about_node(api: str, flag: str, template: str) -> Request:
+    translator = Translator(flag, own={"nonce": Code("client.nonce()")})
     translate = translator.words if api == "command" else translator.text
-    expression = translate(_checked(api, "--join", template))
+    expression = translate(_checked(api, flag, template))
     return Request(translator.lines, expression)
+
+
+def _leader_test(path: str | None, pattern: str | None) -> Request:
+    """Translate `--leader-path PATH[=VALUE]` or `--leader REGEX`."""
+    if path is not None and pattern is not None:
+        raise InputError("pass either --leader-path or --leader")
+    place, equals, value = (path or "").partition("=")
+    field = f"client.field(reply, {string(place)})" if place else "client.field(reply)"
+    lines = [f"answer = {field}"]
+    if pattern is not None:
+        return Request(lines, f"bool(re.search({raw_string(pattern)}, answer))")
+    if not equals:
+        return Request(lines, 'answer in (node.name, "true") or node.find(answer) is node')
+    if not value:
+        raise InputError("--leader-path: expected PATH or PATH=VALUE, but the value is empty")
+    translator = Translator("--leader-path")
+    expected = translator.text(value)
+    return Request([*lines, *translator.lines], f"answer == {expected}")
 
 
 def _checked(api: str, flag: str, template: str) -> str:

@@ -5,12 +5,13 @@ from collections.abc import Iterator
 from textwrap import indent
 from typing import Final
 
+from gong.harness.adapters import System
 from gong.harness.first_test.command import Command
 from gong.harness.first_test.lessons import Lessons
 from gong.harness.first_test.literals import raw_string, string
 from gong.harness.first_test.patterns import pattern_of
 from gong.harness.first_test.probe import replies_of
-from gong.harness.first_test.requests import CLIENTS, Request, Requests
+from gong.harness.first_test.requests import BEGIN_SHARE, CLIENTS, Request, Requests
 
 _CLIENT: Final = """\
 from gong.harness.adapters.text_clients import {base}, UnexpectedReply, Unreachable
@@ -58,11 +59,7 @@ _WAIT_FOR_FOUNDER: Final = (
     "if node.number == 2:",
     "    time.sleep(5)  # n1 must elect itself before the others can join",
 )
-_JOIN: Final = """\
-def begin(self, nodes):
-    client = Client(nodes[0])
-    for node in nodes[1:]:
-"""
+_ONE_TRY: Final = "  # a request that has timed out may be refused as a duplicate"
 _MAKE_CLIENT: Final = """\
 def client(self, node):
     return Client(node)
@@ -120,11 +117,27 @@ def complete_test(command: Command, nodes: int, requests: Requests, lessons: Les
     if lessons.roles is not None:  # they are known only from a failover
         declarations.append(_PROGRESS)
     methods = [_leads(requests, lessons)]
-    if requests.join:
-        joining = _indented(_sending("client.send_until_accepted", requests.join), 2)
-        methods.insert(0, _JOIN + joining)
+    if requests.join or requests.setup:
+        methods.insert(0, _begin(requests, command.timeout_s or 0))
     test = _TEST_ON_LOCALHOST if command.assumes_localhost or requests.assumes_localhost else _TEST
     return _file(command, modules, client, declarations, methods) + test
+
+
+def _begin(requests: Requests, timeout_s: float) -> str:
+    within_s = round(max(timeout_s, System.start_timeout_s) * BEGIN_SHARE)
+
+    def sending(request: Request) -> list[str]:
+        return [*request.lines, f"client.send_until_accepted({request.expression}, {within_s})"]
+
+    lines = ["client = Client(nodes[0])"]
+    if requests.join:
+        lines += ["for node in nodes[1:]:", *(f"    {line}" for line in sending(requests.join))]
+    if requests.setup:
+        sent = [line for request in requests.setup for line in sending(request)]
+        if any(re.search(r"\bnode\.", line) for line in sent):
+            lines.append("node = nodes[0]")
+        lines += [f"client.timeout_s = {within_s // 2}{_ONE_TRY}", *sent]
+    return _method("begin", lines, "nodes")
 
 
 def _patterns(requests: Requests, lessons: Lessons) -> list[str]:
@@ -176,6 +189,11 @@ def _sending(call: str, request: Request) -> list[str]:
 
 
 def _leads(requests: Requests, lessons: Lessons) -> str:
+    redirects = "" if requests.api == "command" else ", follows_redirects=False"
+    if requests.leader and (test := requests.leader_test):
+        asking = _sending("reply = client.send", requests.leader)
+        lines = [f"client = Client(node{redirects})", *asking, *test.lines]
+        return _method("leads", [*lines, f"return {test.expression}"])
     if lessons.leader is not None:
         return _leads_by_pattern(lessons.leader, lessons.term)
     if (roles := lessons.roles) is not None:
@@ -188,7 +206,7 @@ def _leads(requests: Requests, lessons: Lessons) -> str:
         return _NO_LEADS
     return _LEADS_BY_WRITE.format(
         served=lessons.leader_serves,
-        redirects="" if requests.api == "command" else ", follows_redirects=False",
+        redirects=redirects,
         read='    client.get("k2000000000")\n' if lessons.leader_serves == "reads" else "",
     )
 
@@ -244,11 +262,18 @@ def _file(
         modules = [*modules, "time"]
         declarations.append("start_in_order = True")
         preparation = [*preparation, *_WAIT_FOR_FOUNDER]
+    if command.timeout_s:
+        declarations.append(f"start_timeout_s = {command.timeout_s:g}")
+    account = ""
+    if command.user:
+        client = f"from gong.harness.adapters.accounts import Account\n{client}"
+        account = f"# The servers run as this user if gong runs as root.\nUSER = Account({string(command.user)})\n\n\n"
+        preparation = [*preparation, "USER.take_over(node.data)"]
     if preparation:
         methods.append(_method("set_up", preparation))
     imports = "".join(f"import {module}\n" for module in sorted(modules))
     body = indent("\n".join([*declarations, _CLOCKS, *methods, _MAKE_CLIENT, *last]), "    ")
-    text = f"{imports}\nimport gong\n{client}\n\nclass Cluster(gong.System):\n{body}\n\n"
+    text = f"{imports}\nimport gong\n{client}\n\n{account}class Cluster(gong.System):\n{body}\n\n"
     return text.lstrip()
 
 

@@ -4,6 +4,7 @@ A reply counts as an acknowledgement only if its write could be read back afterw
 key that was never written means "absent" for every key, unless the server shows that it is a refusal.
 """
 
+import os
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
 from math import ceil
@@ -38,7 +39,7 @@ from gong.harness.first_test.probe import (
     with_values,
 )
 from gong.harness.first_test.refusals import provoke_refusals, reads_of_deposed
-from gong.harness.first_test.requests import CLIENTS, Requests
+from gong.harness.first_test.requests import BEGIN_SHARE, CLIENTS, Requests
 from gong.harness.first_test.roles import find_roles, may_log_roles, term_in
 from gong.harness.workloads.write_once import VALUE_BYTES
 from gong.node.runtime.nursery import bare_errors
@@ -72,14 +73,17 @@ class Trial:
         self._system = system
         self._requests = requests
         self._leader = leader
+        is_slow = system.start_timeout_s > System.start_timeout_s
+        self._patience_s = system.start_timeout_s * BEGIN_SHARE if is_slow else ELECTION_S
         self._directory = directory
 
     async def learn(self, announce: Callable[[str], object]) -> Lessons:
         """Perform the experiments, and announce those after the first. Raises TrialFailed or StartError."""
         async with self._new_cluster() as probe:
             try:
-                await probe.begin(ELECTION_S)
-                seeks_roles = self._leader is None and may_log_roles(probe.nodes)
+                await probe.begin(self._patience_s)
+                is_told = self._leader is not None or self._requests.leader is not None
+                seeks_roles = not is_told and may_log_roles(probe.nodes)
                 lessons = await _learn_replies(probe, self._leader)
             finally:
                 self.shown = probe.shown
@@ -95,7 +99,9 @@ class Trial:
             if self._requests.delete or self._requests.cas:
                 announce("Changing absent keys …")
                 async with self._new_cluster() as probe:
-                    await learn_absent_keys(probe, (await probe.begin(ELECTION_S)).node, lessons)
+                    await learn_absent_keys(
+                        probe, (await probe.begin(self._patience_s)).node, lessons
+                    )
             if seeks_roles:
                 announce("Watching a failover in the logs …")
                 await self._learn_roles(lessons)
@@ -107,6 +113,8 @@ class Trial:
     @asynccontextmanager
     async def _new_cluster(self) -> AsyncIterator[Probe]:
         with TemporaryDirectory(prefix="gong-init-") as name, bare_errors():
+            if os.geteuid() == 0:  # the server may run under another account
+                os.chmod(name, 0o711)  # noqa: PTH101, S103 - it can enter, but not list
             async with open_system(
                 self._system, directory=Path(name), random=SystemRandom()
             ) as cluster:
@@ -115,12 +123,14 @@ class Trial:
 
     async def _learn_refused(self, lessons: Lessons) -> None:
         async with self._new_cluster() as probe:
-            _explain_misses(lessons, await reads_of_deposed(probe, await probe.begin(ELECTION_S)))
+            _explain_misses(
+                lessons, await reads_of_deposed(probe, await probe.begin(self._patience_s))
+            )
 
     async def _learn_length(self, lessons: Lessons) -> None:
         """Try long values. A run would do so too, but one that is too long may wedge its cluster."""
         async with self._new_cluster() as probe:
-            node = (await probe.begin(ELECTION_S)).node
+            node = (await probe.begin(self._patience_s)).node
             longest = 0
             for size in sorted({*VALUE_BYTES} - {0}):
                 # Without a line feed, the first packet of a reply would pass for all of it.
@@ -140,11 +150,11 @@ class Trial:
 
     async def _learn_roles(self, lessons: Lessons) -> None:
         async with self._new_cluster() as probe:
-            first = await probe.begin(ELECTION_S)
+            first = await probe.begin(self._patience_s)
             write = await probe.put(first.node, new_key())
             served = {"writes": write.served_by, "reads": first.served_by, None: None}
             lessons.roles = await find_roles(
-                probe, leader=served[lessons.leader_serves], within_s=ELECTION_S
+                probe, leader=served[lessons.leader_serves], within_s=self._patience_s
             )
 
 
@@ -189,6 +199,8 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     term = None
     if leader is not None:
         term = term_in(_only_leader(probe, leader, writers).last_logged(leader, whole_line=True))
+    if probe.requests.leader is not None:
+        await _require_named_leader(probe, writers)
     absent = [await probe.get(node, new_key()) for node in readers * _KEYS_PER_NODE]
     probe.shown += absent[:1]
 
@@ -266,6 +278,23 @@ def _only_leader(probe: Probe, pattern: str, writers: Sequence[Node]) -> Node:
             "logs, and let the server flush its output, as `python3 -u` does."
         )
     return leaders[0]
+
+
+async def _require_named_leader(probe: Probe, writers: Sequence[Node]) -> None:
+    for pause_s in 0, probe.replication_s:  # a node may report its role late
+        await trio.sleep(pause_s)
+        leaders, exchanges = await probe.ask_for_leader()
+        if len(leaders) == 1 and leaders[0].name in (node.name for node in writers):
+            probe.shown += exchanges
+            return
+    probe.shown += exchanges
+    claims = ", ".join(node.name for node in leaders) or "none"
+    raise TrialFailed(
+        "By the replies to --leader-request, exactly one node must lead, and it must acknowledge "
+        f"writes. These lead: {claims}. Pass --leader-path PATH if the leader's reply has its name, "
+        "its address or `true` there, and otherwise PATH=VALUE, such as 'raft.leader={id}' or "
+        "'role=primary'. For a reply that is not JSON, pass --leader REGEX."
+    )
 
 
 def _learn_absent(lessons: Lessons, absent: Sequence[str], reads: Sequence[Exchange]) -> None:

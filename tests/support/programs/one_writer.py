@@ -111,9 +111,16 @@ class Http(BaseHTTPRequestHandler):
         self.send_response(204)
         self.end_headers()
 
+    def administer(self, path):
+        if path == "/status":
+            return 200, json.dumps({"nodes": [{"leader": access("leader")}]})
+        if path == "/table":
+            return (412, "it exists") if access("table") else (201, access("table", "created"))
+        return 400, "no such path"
+
     def execute(self, key, body):
-        if key.startswith("/"):
-            return 400, "no such path"
+        if key.startswith("/") or (OPTIONS.style == "with-table" and not access("table")):
+            return self.administer(key)
         if OPTIONS.style == "hangs" and not body and next(INDICES) > 3:
             raise ConnectionError
         if OPTIONS.style == "candidate" and leads.is_set() and has_followed.is_set():

@@ -1,11 +1,13 @@
 """`gong init` writes tests that pass on a correct server, whatever its replies look like."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
 import sys
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -14,6 +16,7 @@ from gong.harness.cli import main
 from gong.harness.first_test import trial
 from gong.harness.first_test.probe import Probe
 from gong.harness.virtual import supervisor
+from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
 
@@ -234,6 +237,43 @@ def test_a_node_that_cannot_join_is_shown_with_the_reply(init, monkeypatch):
     monkeypatch.setattr(trial, "ELECTION_S", 1)
     printed = init("alone", *HTTP, "--join", "PUT /add {id}", status=2)
     assert "n2 could not join: PUT /add 2 → 400 no such path" in printed
+
+
+def test_a_cluster_is_set_up_once_and_asked_for_its_leader(init):
+    asking = ("--leader-request", "GET /status", "--leader-path", "nodes.0.leader")
+    printed = init("with-table", *HTTP, "--setup", "PUT /table", *asking, "--start-timeout", "1m")
+    assert "first commit" not in printed
+    assert "start_timeout_s = 60" in Path("t.py").read_text()
+    assert run(*KILLS)["leader_changes"]
+
+
+def test_a_wrong_setup_or_path_is_shown_with_its_reply(init, monkeypatch):
+    monkeypatch.setattr(trial, "ELECTION_S", 1)
+    printed = init("plain", *HTTP, "--nodes", "1", "--setup", "PUT /index", status=2)
+    assert "--setup: PUT /index → 400 no such path" in printed
+    asking = ("--leader-request", "GET /status", "--leader-path", "leader")
+    printed = init("plain", *HTTP, "--nodes", "1", *asking, status=2)
+    assert re.search(r'(?s)→ 200 {"nodes".*These lead: none', printed)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can run a server as another user")
+def test_a_server_runs_as_another_user_in_a_search_and_keeps_its_data_private(init):
+    if not shutil.which("redis-server"):
+        is_missing("redis-server")
+    check = '[ "$(id -un) $(stat -c %a .)" = "nobody 700" ] && cd {data} && exec "$@"'
+    start = ("--command", "sh check.sh redis-server --port {port}", "--file", f"check.sh={check}")
+    options = (*WORDS, "--api", "resp", "--nodes", "1", *start)
+    assert "pass --user nobody" in init("", *options, status=2)
+    Path().chmod(0o700)
+    assert "gong search t.py --out /var/tmp/runs" in init("", *options, "--user", "nobody")
+    load = ("--faults", "none", "--clients", "2", "--rate", "50", "--time-limit", "2")
+    assert "nobody cannot enter" in run(*load, status=2)["reason"]
+    with TemporaryDirectory() as out:
+        Path(out).chmod(0o755)
+        search = ("search", "t.py", "--rounds", "1", "--jobs", "1", "--no-virtual-time")
+        subprocess.run(
+            [sys.executable, "-m", "gong.harness", *search, *load, "--out", out], check=True
+        )
 
 
 def test_a_file_can_hold_the_only_port(init):

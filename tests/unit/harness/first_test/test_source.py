@@ -147,6 +147,57 @@ def test_a_joining_command_names_both_nodes():
     assert requests.join.evaluate(node=nodes_of()[2]) == ["kv", "h:10", "add", "3"]
 
 
+def written_test(api="http", **options):
+    put, get = ("PUT /{key} {value}", "GET /{key}") if api == "http" else ("{key} {value}", "{key}")
+    requests = Requests.parse(api, put=put, get=get, **options)
+    lessons = Lessons(written="200", found="(.*)", attributes={})
+    names = {"__file__": __file__}
+    exec(complete_test(Command("kv {address}"), 3, requests, lessons), names)
+    return names["Client"], names["Cluster"]()
+
+
+@pytest.mark.parametrize(
+    ("api", "reply", "options", "leaders"),
+    [
+        ("http", '200 [{"node": "n2"}]', {"leader_path": "0.node"}, [2]),
+        ("http", '200 [{"node": "n2"}]', {"leader_path": "$[0].node"}, [2]),
+        ("http", '200 {"a": {"b": 2}}', {"leader_path": "a.b={id-1}"}, [3]),
+        ("http", '200 {"a": true}', {"leader_path": "a"}, [1, 2, 3]),
+        ("http", '200 {"a": null}', {"leader_path": "a.b"}, []),
+        ("http", '200 "n1"', {}, [1]),
+        ("http", "503 not the leader", {"leader_pattern": "leader"}, []),
+        ("resp", "$role:master", {"leader_pattern": "^role:master"}, [1, 2, 3]),
+        ("command", "0 n3", {}, [3]),
+    ],
+)
+def test_a_node_leads_if_its_own_reply_says_so(api, reply, options, leaders):
+    client, cluster = written_test(api, leader_request="GET /status", **options)
+    client.send = lambda *_: reply
+    assert [node.number for node in nodes_of() if cluster.leads(node)] == leaders
+
+
+def test_the_first_node_gets_the_setup_in_order_after_the_joins():
+    setup = ["PUT /db?at={address}", 'PUT /f {"f": "function(d) { return [d]; }"}']
+    client, cluster = written_test(join="PUT /{name}", setup=setup)
+    sent = []
+    client.send = lambda self, request: sent.append((self.node.name, request)) or "201"
+    cluster.begin(nodes_of())
+    assert sent == [("n1", each) for each in ("PUT /n2", "PUT /n3", "PUT /db?at=h:10", setup[1])]
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"leader_path": "a"},
+        {"leader_request": "GET /", "leader_path": "a="},
+        {"leader_request": "GET /", "leader_path": "a", "leader_pattern": "b"},
+    ],
+)
+def test_an_unclear_question_for_the_leader_is_refused(options):
+    with pytest.raises(InputError, match="--leader-path"):
+        written_test(**options)
+
+
 @pytest.mark.slow
 @given(strategies.text("'\"\\{}\n\r\0Naé\u2028"))
 def test_any_text_stays_text(text):
