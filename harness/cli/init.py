@@ -113,7 +113,8 @@ _NO_LEADER: Final = (
 @click.option(
     "--leader-path",
     metavar="PATH[=VALUE]",
-    help="The place in that JSON reply at which the leader has its name, its address, true or VALUE.",
+    help="The place in that JSON reply at which the leader has its name, its address, true or "
+    "VALUE.",
 )
 @click.option(
     "--leader",

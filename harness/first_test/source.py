@@ -59,6 +59,12 @@ _WAIT_FOR_FOUNDER: Final = (
     "if node.number == 2:",
     "    time.sleep(5)  # n1 must elect itself before the others can join",
 )
+_ACCOUNT: Final = """\
+# The servers run as this user if gong runs as root.
+USER = Account({name})
+
+
+"""
 _ONE_TRY: Final = "  # a request that has timed out may be refused as a duplicate"
 _MAKE_CLIENT: Final = """\
 def client(self, node):
@@ -267,7 +273,7 @@ def _file(
     account = ""
     if command.user:
         client = f"from gong.harness.adapters.accounts import Account\n{client}"
-        account = f"# The servers run as this user if gong runs as root.\nUSER = Account({string(command.user)})\n\n\n"
+        account = _ACCOUNT.format(name=string(command.user))
         preparation = [*preparation, "USER.take_over(node.data)"]
     if preparation:
         methods.append(_method("set_up", preparation))

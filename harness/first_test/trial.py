@@ -281,20 +281,23 @@ def _only_leader(probe: Probe, pattern: str, writers: Sequence[Node]) -> Node:
 
 
 async def _require_named_leader(probe: Probe, writers: Sequence[Node]) -> None:
-    for pause_s in 0, probe.replication_s:  # a node may report its role late
-        await trio.sleep(pause_s)
+    def is_one_writer(leaders: Sequence[Node]) -> bool:
+        return len(leaders) == 1 and leaders[0].name in (node.name for node in writers)
+
+    leaders, exchanges = await probe.ask_for_leader()
+    if not is_one_writer(leaders):  # a node may report its role late
+        await trio.sleep(probe.replication_s)
         leaders, exchanges = await probe.ask_for_leader()
-        if len(leaders) == 1 and leaders[0].name in (node.name for node in writers):
-            probe.shown += exchanges
-            return
     probe.shown += exchanges
-    claims = ", ".join(node.name for node in leaders) or "none"
-    raise TrialFailed(
-        "By the replies to --leader-request, exactly one node must lead, and it must acknowledge "
-        f"writes. These lead: {claims}. Pass --leader-path PATH if the leader's reply has its name, "
-        "its address or `true` there, and otherwise PATH=VALUE, such as 'raft.leader={id}' or "
-        "'role=primary'. For a reply that is not JSON, pass --leader REGEX."
-    )
+    if not is_one_writer(leaders):
+        claims = ", ".join(node.name for node in leaders) or "none"
+        raise TrialFailed(
+            "By the replies to --leader-request, exactly one node must lead, and it must "
+            f"acknowledge writes. These lead: {claims}. Pass --leader-path PATH if the leader's "
+            "reply has its name, its address or `true` there, and otherwise PATH=VALUE, such as "
+            "'raft.leader={id}' or 'role=primary'. For a reply that is not JSON, pass --leader "
+            "REGEX."
+        )
 
 
 def _learn_absent(lessons: Lessons, absent: Sequence[str], reads: Sequence[Exchange]) -> None:

@@ -52,7 +52,8 @@ def content(path: Path, warnings: list[str] | None = None) -> str:
     ],
     ids=[
         "plain", "mark", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-be", "gzip", "bzip2",
-        "xz", "gzip of utf-16", "carriage returns", "zstd", "skippable frame", "last skippable frame",
+        "xz", "gzip of utf-16", "carriage returns", "zstd", "skippable frame",
+        "last skippable frame",
     ],
 )  # fmt: skip
 def test_text_is_read_the_same_however_it_was_saved(saved: bytes, tmp_path: Path) -> None:
