@@ -138,11 +138,21 @@ class _Usage:
         self.parts: defaultdict[Any, _Usage] = defaultdict(_Usage)
 
     def watched(self, members: dict[Any, Any]) -> dict[Any, Any]:
-        """Return a copy of an object that notes its uses here."""
+        """Return a copy of an object that notes its uses here, unless it has nothing new to note."""
+        if self._is_all_used(members):
+            return members
         self.present.update(members)
         copy = _Watched(members)
         copy.usage = self
         return copy
+
+    def _is_all_used(self, members: dict[Any, Any]) -> bool:
+        if not self.used.issuperset(members):
+            return False
+        for name, value in members.items():
+            if type(value) is dict and not self.parts[name]._is_all_used(value):  # noqa: SLF001 - its own class
+                return False
+        return True
 
     def unused(self, prefix: _Path = ()) -> Iterator[_Path]:
         """Yield the path of each unused field. An object whose members nothing read was used whole."""

@@ -10,13 +10,13 @@ spelling always means one value, and `3.10` stays a string if the table also has
 import json
 import re
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
+from itertools import filterfalse
 from typing import Any, Final
 
 import msgspec
 
-lazy from gong.history.errors import HistoryError
 lazy from gong.history.nesting import TOO_DEEP, is_too_deep
 
 _WHOLE: Final = r"(?:0|[1-9]\d{0,99})"
@@ -30,6 +30,14 @@ _BROKEN: Final = re.compile(r"#(?:REF!|NAME\?|VALUE!|DIV/0!|N/A|NUM!|NULL!|##+)"
 
 _NOTHING: Final = re.compile(r"null|none|nil|nan|nat|<na>|\\n", re.IGNORECASE)
 """What databases and programs write instead of an empty cell."""
+
+_SUSPECT: Final = re.compile(f"{_BROKEN.pattern}|(?i:{_NOTHING.pattern})|{_ROUNDED.pattern}")
+
+_INTEGERS: Final = re.compile(r"(?:(?:0|-?[1-9][0-9]{0,99}+|),)*+")
+"""Cells that are integers or empty, each followed by a comma."""
+
+_FRACTION: Final = re.compile(r"[-.eE](?:(?<=[0-9][.eE])|(?<=-)0)")
+"""Finds `1.`, `1e` and `-0`. A search is quick because it begins with a rare character."""
 
 _EXACT_MAX: Final = 2**53
 """Floats represent integers exactly up to this bound."""
@@ -49,6 +57,14 @@ _FLAGS: Final = {
 }
 
 
+class CellError(Exception):
+    """A cell has no certain meaning."""
+
+    def __init__(self, message: str, cell: str) -> None:
+        super().__init__(message)
+        self.cell: Final = cell
+
+
 class _Number(str):
     """A number inside a list, in its original spelling."""
 
@@ -59,29 +75,30 @@ _SPELLED: Final = msgspec.json.Decoder(float_hook=_Number)
 
 
 def meanings(
-    spellings: Mapping[str, int], *, has_decimal_point: bool, are_times: bool = False
+    spellings: Collection[str], *, has_decimal_point: bool, are_times: bool = False
 ) -> dict[str, Any]:
-    """Return the value of each spelling. `spellings` maps each to the first line that has it.
+    """Return the value of each spelling.
 
     `has_decimal_point` says how to read `1.234` and `1,234` if no other cell decides it. Only times may
     spell one number in several ways.
 
     Raises:
-        HistoryError: a spreadsheet lost a cell's value, or a cell is ambiguous.
+        CellError: a spreadsheet lost a cell's value, or a cell is ambiguous.
     """
-    for text, line in spellings.items():
-        _check(text, line)
-    found: dict[str, Any] = {text: _CONSTANTS[text] for text in spellings if text in _CONSTANTS}
-    lists = {
-        text: value
-        for text, line in spellings.items()
-        if text.startswith(("[", "{", '"')) and (value := _json(text, line)) is not None
-    }
-    plain = {
-        text: line for text, line in spellings.items() if text not in found and text not in lists
-    }
+    found: dict[str, Any] = {text: _CONSTANTS[text] for text in _CONSTANTS if text in spellings}
+    others = [*filterfalse(found.__contains__, spellings)]
+    # Most columns with many spellings hold only integers.
+    if (whole := _integers(others)) is not None:
+        found.update(zip(others, whole, strict=True))
+        _check_digits(found)
+        return found
+    for text in filter(_SUSPECT.fullmatch, others):
+        _check(text)
+    structured = (text for text in others if text.startswith(("[", "{", '"')))
+    lists = {text: value for text in structured if (value := _json(text)) is not None}
+    plain = dict.fromkeys(filterfalse(lists.__contains__, others))
     numbers = _numbers(plain, has_decimal_point=has_decimal_point)
-    _check_digits(numbers or {}, plain)
+    _check_digits(numbers or {})
     if numbers is not None and all(type(atom) is not str for atom in _atoms(lists.values())):
         atoms = (atom for atom in _atoms(lists.values()) if type(atom) is _Number)
         nested: dict[str, Any] = {atom: _number(atom) for atom in atoms}
@@ -110,8 +127,33 @@ def plain_value(text: str, kept: Collection[str]) -> Any:  # noqa: ANN401 - JSON
         return _CONSTANTS.get(text, text)
 
 
-def confusable(cells: Iterable[str]) -> set[str]:
+def plain_values(cells: Sequence[str], kept: Collection[str]) -> list[Any]:
+    """Return the `plain_value` of each cell. No two share a list or an object."""
+    if (whole := _integers(cells)) is not None:
+        return whole
+    known = {text: plain_value(text, kept) for text in set(cells)}
+    if {list, dict}.isdisjoint(map(type, known.values())):
+        return [*map(known.get, cells)]
+    return [known.pop(text) if text in known else plain_value(text, kept) for text in cells]
+
+
+def _integers(cells: Sequence[str]) -> list[int | None] | None:
+    """Return the values of cells that are all empty or integers in their usual spelling, or else None."""
+    text = ",".join([*cells, ""])
+    if text.count(",") != len(cells) or not _INTEGERS.fullmatch(text):
+        return None
+    return [int(cell) if cell else None for cell in cells]
+
+
+def may_be_confusable(text: str) -> bool:
+    """Whether the text may have a number that can be spelled in several ways."""
+    return _FRACTION.search(text) is not None
+
+
+def confusable(cells: Collection[str]) -> set[str]:
     """Return the spellings of numbers in these cells that `plain_value` must keep apart."""
+    if not any(map(_FRACTION.search, cells)):
+        return set()
     numbers: dict[str, int | float] = {}
     for cell in cells:
         with suppress(msgspec.DecodeError, RecursionError):  # the cell is a string
@@ -145,75 +187,76 @@ def _digits(text: str, number: float) -> str:
     return digits.rstrip("0") if isinstance(number, int) else digits
 
 
-def flags(spellings: Mapping[str, int]) -> dict[str, Any]:
+def flags(spellings: Collection[str]) -> dict[str, Any]:
     """Like `meanings`, for a column that marks some rows, such as `final`."""
-    for text, line in spellings.items():
+    for text in spellings:
         if text.strip().lower() not in _FLAGS:
-            raise HistoryError(
+            raise CellError(
                 f"the cell {text!r} is in a column such as final, which marks rows; expected TRUE, "
                 "FALSE or an empty cell",
-                line,
+                text,
             )
     return {text: _FLAGS[text.strip().lower()] for text in spellings}
 
 
-def _check(text: str, line: int) -> None:
+def _check(text: str) -> None:
     if _BROKEN.fullmatch(text):
-        raise HistoryError(f"the cell {text} is a spreadsheet error, not a value", line)
+        raise CellError(f"the cell {text} is a spreadsheet error, not a value", text)
     if _NOTHING.fullmatch(text):
-        raise HistoryError(
+        raise CellError(
             f"the cell {text} could be a missing value or a string; leave it empty for a missing "
             f'value, or write """{text}""" for the string',
-            line,
+            text,
         )
     rounded = _ROUNDED.fullmatch(text)
     if rounded is not None and len(rounded[1] or "") < int(rounded[2]):
-        raise HistoryError(
+        raise CellError(
             f"the cell {text} is a number that the spreadsheet rounded; format the column to show "
             "all digits, and save it again",
-            line,
+            text,
         )
 
 
-def _reject_near_duplicates(texts: Mapping[str, int]) -> None:
+def _reject_near_duplicates(texts: Collection[str]) -> None:
     """Reject two strings that differ only by padding spaces or by leading zeros."""
-    for text, line in texts.items():
+    for text in texts:
         if (trimmed := text.rstrip()) != text and trimmed in texts:
-            raise HistoryError(
-                f"the cells {text!r} and {trimmed!r} differ only by trailing spaces", line
+            raise CellError(
+                f"the cells {text!r} and {trimmed!r} differ only by trailing spaces", text
             )
         if text.isdecimal() and (short := text.lstrip("0") or "0") != text and short in texts:
-            raise HistoryError(
+            raise CellError(
                 f"the cells {text} and {short} differ only by leading zeros, which spreadsheets "
                 "remove; write both the same way",
-                line,
+                text,
             )
 
 
-def _check_digits(numbers: Mapping[str, int | float], lines: Mapping[str, int]) -> None:
+def _check_digits(numbers: Mapping[str, int | float]) -> None:
     """Reject numbers that a spreadsheet rounded to 15 digits, which may have made two equal.
 
     Millisecond clocks also leave trailing zeros, but more of them. A few numbers prove nothing, so
     `_ZEROS_MIN` zeros are required.
     """
-    long = [
-        text
-        for text, number in numbers.items()
-        if isinstance(number, int) and abs(number) >= 10**_DIGITS_KEPT
-    ]
-    digits = [str(abs(int(numbers[text]))) for text in long]
-    kept = max((len(word.rstrip("0")) for word in digits), default=0)
-    if kept == _DIGITS_KEPT and sum(len(word) - _DIGITS_KEPT for word in digits) >= _ZEROS_MIN:
-        raise HistoryError(
+    long, kept, zeros = [], 0, 0
+    for text, number in numbers.items():
+        if isinstance(number, int) and abs(number) >= 10**_DIGITS_KEPT:
+            digits = str(abs(number))
+            if (kept := max(kept, len(digits.rstrip("0")))) > _DIGITS_KEPT:
+                return
+            long.append(text)
+            zeros += len(digits) - _DIGITS_KEPT
+    if kept == _DIGITS_KEPT and zeros >= _ZEROS_MIN:
+        raise CellError(
             f"the cell {long[0]} and the other numbers of its length look rounded: a spreadsheet "
             f"keeps {_DIGITS_KEPT} digits and replaces the rest with zeros; use the original "
             "file, or import the column as text",
-            lines[long[0]],
+            long[0],
         )
 
 
 def _numbers(
-    spellings: Mapping[str, int], *, has_decimal_point: bool
+    spellings: Collection[str], *, has_decimal_point: bool
 ) -> dict[str, int | float] | None:
     """Parse all spellings as numbers, or return `None` if one is not a number."""
     if all(map(_PLAIN.fullmatch, spellings)):
@@ -228,13 +271,13 @@ def _numbers(
     by_comma = {text: _number(word.translate(swap)) for text, word in trimmed.items()}
     if by_point is None or has_decimal_point:
         return by_comma if by_point is None else by_point
-    for text, line in spellings.items():
+    for text in spellings:
         if by_point[text] != by_comma[text]:
-            raise HistoryError(
+            raise CellError(
                 f"the cell {text} could be {by_point[text]} or {by_comma[text]}; save numbers "
                 "without thousands separators, and separate columns with commas if 1.5 means one "
                 "and a half",
-                line,
+                text,
             )
     return by_point
 
@@ -252,10 +295,10 @@ def _integer(text: str) -> int | str:
     return int(text) if _PLAIN.fullmatch(text) else str(text)
 
 
-def _json(text: str, line: int) -> Any:  # noqa: ANN401 - JSON
+def _json(text: str) -> Any:  # noqa: ANN401 - JSON
     """Parse a JSON list, object or string, keeping the spelling of numbers. Otherwise return `None`."""
     if is_too_deep(text.encode(errors="replace")):
-        raise HistoryError(TOO_DEEP, line)
+        raise CellError(TOO_DEEP, text)
     try:
         return json.loads(text, parse_int=_Number, parse_float=_Number, parse_constant=str)
     except ValueError:

@@ -40,6 +40,11 @@ FIELDS: Final = frozenset(_NAMES).union(
 )
 """The names that a reader may yield."""
 
+_USUAL: Final = FIELDS.difference(FLAGS.values())
+
+_KEYWORD: Final = b'":":'
+"""This is in the JSON of every record with a field that begins with a colon."""
+
 _LINE_END: Final = 1 << 31
 
 
@@ -75,6 +80,8 @@ class _Yielded:
 
     def __init__(self, source: str) -> None:
         self._source = source
+        self._encode = msgspec.json.Encoder(enc_hook=_plain).encode
+        self._timeouts = Counter[str]()
         self.is_complete = False
         self.has_lines = False
         self.flags: dict[Place, Record] = {}
@@ -85,49 +92,69 @@ class _Yielded:
         if not isinstance(given, Iterable) or isinstance(given, Mapping | str):
             problem = f"the reader returned {given!r:.60}, but must yield dictionaries"
             raise HistoryError(problem, None, self._source)
-        encode, timeouts = msgspec.json.Encoder(enc_hook=_plain).encode, Counter[str]()
         for number, one in enumerate(given, start=1):
-            record, line = self._validated(one, number)
-            for name in _WORDS:
-                if type(word := record.get(name)) is str and word[:1] == ":":
-                    record[name] = word[1:]  # a keyword of EDN
-            for name in ("key", "value", "output"):
-                if type(part := record.get(name)) is float and isinf(part):
-                    record[name] = NonFinite(part)
-            kind = record.get("type") or record.get("outcome")
-            if kind == "info" or timeouts:
-                process = word_of(record.get("process"))
-                rename_after_timeout(record, process, timeouts, is_unknown=kind == "info")
-            if kind in ("fail", "info"):
-                self.unfinished.append((line, record))
-            for name in FLAGS.values():
-                if name in record and record.pop(name):
-                    self.flags[place_of(line)] = {name: True}
-            try:
-                yield line, encode(record)
-            except (TypeError, ValueError, OverflowError, RecursionError) as why:
-                raise HistoryError(f"the reader yielded {why}", line, self._source) from None
+            record = dict(one) if type(one) is dict or isinstance(one, Mapping) else {}
+            line = record.pop("line", None)
+            if isinstance(line, int) and 0 < line < _LINE_END:
+                self.has_lines = True
+            elif line is None or not record:
+                line = Position(number, NO_LINE)
+            else:
+                problem = f"the line {line!r:.60}, expected a number from 1 up"
+                raise self._error(problem, Position(number, NO_LINE))
+            get = record.get
+            is_usual = (
+                record
+                and _USUAL.issuperset(record)
+                and (get("type") or get("outcome")) not in ("fail", "info")
+                and float not in (type(get("key")), type(get("value")), type(get("output")))
+                and not (self._timeouts and word_of(get("process")) in self._timeouts)
+            )
+            if not is_usual or _KEYWORD in (text := self._json(record, line)):
+                self._validate(one, record, line, is_first=number == 1)
+                text = self._json(self._adjusted(record, line), line)
+            yield line, text
         self.is_complete = True
 
-    def _validated(self, one: object, number: int) -> tuple[Record, int]:
-        record = dict(one) if isinstance(one, Mapping) else {}
-        line = record.pop("line", None)
-        is_line = isinstance(line, int) and 0 < line < _LINE_END
-        self.has_lines |= is_line
-        place = line if is_line else Position(number, NO_LINE)
+    def _validate(self, one: object, record: Record, line: int, *, is_first: bool) -> None:
         if not record:
             problem = f"{one!r:.60}, expected a dictionary with the fields of an operation"
-        elif line is not None and not is_line:
-            problem = f"the line {line!r:.60}, expected a number from 1 up"
-        elif not FIELDS.issuperset(record) and not (number == 1 and "history" in record):
+            raise self._error(problem, line)
+        if not FIELDS.issuperset(record) and not (is_first and "history" in record):
             unknown = next(name for name in record if name not in FIELDS)
             problem = (
                 f"the field {unknown!r:.60}, expected only {', '.join(_NAMES)}; a time may have a "
                 "unit, as in call_ms"
             )
-        else:
-            return record, place
-        raise HistoryError(f"the reader yielded {problem}", place, self._source)
+            raise self._error(problem, line)
+
+    def _adjusted(self, record: Record, line: int) -> Record:
+        """Turn a record that is not a usual one into a line of gong's format."""
+        for name in _WORDS:
+            if type(word := record.get(name)) is str and word[:1] == ":":
+                record[name] = word[1:]  # a keyword of EDN
+        for name in ("key", "value", "output"):
+            if type(part := record.get(name)) is float and isinf(part):
+                record[name] = NonFinite(part)
+        kind = record.get("type") or record.get("outcome")
+        if kind == "info" or self._timeouts:
+            process = word_of(record.get("process"))
+            rename_after_timeout(record, process, self._timeouts, is_unknown=kind == "info")
+        if kind in ("fail", "info"):
+            self.unfinished.append((line, record))
+        for name in FLAGS.values():
+            if name in record and record.pop(name):
+                self.flags[place_of(line)] = {name: True}
+        return record
+
+    def _json(self, record: Record, line: int) -> bytes:
+        try:
+            return self._encode(record)
+        except (TypeError, ValueError, OverflowError, RecursionError) as why:
+            raise self._error(str(why), line) from None
+
+    def _error(self, problem: str, line: int) -> HistoryError:
+        return HistoryError(f"the reader yielded {problem}", line, self._source)
 
 
 def _plain(value: object) -> object:

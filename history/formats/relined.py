@@ -1,9 +1,10 @@
 """Rewrite JSON objects from any layout as one per line, so that the native reader can read them."""
 
 from array import array
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from io import BytesIO
+from itertools import batched, repeat
 from typing import Final
 
 import msgspec
@@ -19,6 +20,8 @@ lazy from gong.history.schema.records import read_records
 
 Objects = Iterable[tuple[int, bytes]]
 """The JSON text of each object, with the number of the line in which it begins."""
+
+_BATCH: Final = 256
 
 _RECORDS: Final = msgspec.json.Decoder(Record)
 
@@ -36,16 +39,35 @@ def read_objects(
         HistoryError: an object is not valid JSON, or the objects are not a valid history. The error
             names the line in the original file.
     """
+    batches = map(_joined, batched(objects, _BATCH, strict=False))
+    return read_batches(batches, source=source, warnings=warnings, format=format)
+
+
+def _joined(objects: Iterable[tuple[int, bytes]]) -> tuple[Sequence[int], bytes]:
+    places, texts = zip(*objects, strict=True)
+    # A carriage return is also whitespace, and equally invalid in a string.
+    return places, b"\n".join([text.replace(b"\n", b"\r") for text in texts]) + b"\n"
+
+
+def read_batches(
+    batches: Iterable[tuple[Sequence[int], bytes]],
+    *,
+    source: str | None,
+    warnings: list[str],
+    format: str,  # noqa: A002 - the field's name
+) -> History:
+    """Like `read_objects`, for batches that have the original places, and a line of JSON for each."""
     numbers, columns, lines = array("i"), array("i"), bytearray()
-    for number, text in objects:
-        numbers.append(number)
-        columns.append(column_of(number))
-        lines += text.replace(b"\n", b"\r")  # also whitespace, and equally invalid in a string
-        lines += b"\n"
+    for places, text in batches:
+        numbers.extend(places)
+        are_lines = {*map(type, places)} == {int}
+        columns.extend(repeat(0, len(places)) if are_lines else map(column_of, places))
+        lines += text
     history = read_natively(BytesIO(lines), source, format) if IS_NATIVE else None
     if history is None:
-        places = map(position, numbers, columns)
-        records = decoded(zip(places, BytesIO(lines), strict=True), source=source)
+        records = decoded(
+            zip(map(position, numbers, columns), BytesIO(lines), strict=True), source=source
+        )
         return read_records(records, source=source, warnings=warnings, format=format)
     assert history.columns is not None
     history.columns.native.relocate(numbers, columns)  # safe, since no caller has seen them yet

@@ -6,11 +6,14 @@ title. Columns have the same names as JSON fields, and `cells` interprets their 
 
 import csv
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from array import array
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import chain, compress, islice, repeat
-from typing import Any, BinaryIO, Final
+from functools import lru_cache
+from io import StringIO
+from itertools import batched, chain, compress, islice, repeat, starmap, zip_longest
+from typing import Any, BinaryIO, Final, NamedTuple
 
 import msgspec
 
@@ -18,8 +21,16 @@ from gong.history.marks import FLAGS
 from gong.history.schema import fields
 lazy from gong.history.errors import HistoryError
 lazy from gong.history.files.lines import LINE_BYTES_MAX, torn_line, unterminated_line
-lazy from gong.history.formats.cells import confusable, flags, meanings, plain_value
-lazy from gong.history.formats.relined import read_objects
+lazy from gong.history.formats.cells import (
+    CellError,
+    confusable,
+    flags,
+    may_be_confusable,
+    meanings,
+    plain_value,
+    plain_values,
+)
+lazy from gong.history.formats.relined import read_batches
 lazy from gong.history.formats.text import decoded, read_rest
 lazy from gong.history.history import History
 lazy from gong.history.schema.fields import Record
@@ -31,11 +42,17 @@ _DELIMITERS: Final = (",", ";", "\t")
 _DECLARED: Final = re.compile(r'"?sep=(.)"?\r?\n', re.IGNORECASE)
 """The optional first line with which Excel declares the delimiter."""
 
-_LINE: Final = re.compile(r"[^\r\n]+\r?\n?|\r\n?|\n")
+_NEWLINE: Final = re.compile(r"\r\n?|\n")
+
+_CHUNK_CHARACTERS: Final = 1 << 16
+_BATCH_ROWS: Final = 256
+"""Rows are converted column by column in batches of this size, which stay in the processor's cache."""
 
 _HEAD_CHARACTERS: Final = 1 << 16
 _TITLE_ROWS_MAX: Final = 30
 _PARTS_MIN: Final = 3
+
+_ENCODER: Final = msgspec.json.Encoder()
 
 _SORTS: Final = {
     "time": frozenset({*fields.TIME, *fields.CALL, *fields.RETURN}),
@@ -62,6 +79,14 @@ class _Header:
     names: Sequence[str]
 
 
+class _Batch(NamedTuple):
+    """Consecutive rows of the body."""
+
+    lines: Sequence[int]
+    columns: list[Sequence[Any]]
+    """At least one for each name in the header. A row that is too short has None for a cell."""
+
+
 def recognises(head: str) -> bool:
     """True for text that has a header among its first rows."""
     return _header(head) is not None
@@ -70,15 +95,22 @@ def recognises(head: str) -> bool:
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read a whole file."""
     warnings: list[str] = []
-    records = records_of(file, source=source, warnings=warnings)
-    objects = ((line, msgspec.json.encode(record)) for line, record in records)
-    return read_objects(objects, source=source, warnings=warnings, format=NAME)
+    batches = _values(*_table(file, source, warnings, None), None)
+    lines = (_as_json(*batch) for batch in batches)
+    return read_batches(lines, source=source, warnings=warnings, format=NAME)
 
 
 def records_of(
     file: BinaryIO, *, source: str | None, warnings: list[str], mapping: FieldMap | None = None
 ) -> Iterator[tuple[int, Record]]:
     """Return the rows below the header, each with its line. `mapping` only decides their types."""
+    batches = _values(*_table(file, source, warnings, mapping), mapping)
+    return chain.from_iterable(starmap(_as_records, batches))
+
+
+def _table(
+    file: BinaryIO, source: str | None, warnings: list[str], mapping: FieldMap | None
+) -> tuple[str, _Header]:
     text = decoded(read_rest(file, source), source)
     head = text[:_HEAD_CHARACTERS]
     header = _header(head) if mapping is None else _any_header(head)
@@ -88,7 +120,7 @@ def records_of(
             None,
             source,
         )
-    return _records(_whole_rows(text, header, warnings), header, mapping)
+    return _whole_rows(text, header, warnings), header
 
 
 def plain_records(text: str, warnings: list[str]) -> Iterator[tuple[int, Record]]:
@@ -102,18 +134,51 @@ def plain_records(text: str, warnings: list[str]) -> Iterator[tuple[int, Record]
     compared = [
         _sort(name) != "time" and fields.plain(name) not in fields.IGNORED for name in names
     ]
-    spellings = {cell for _, row in _body(text, header) for cell in compress(row, compared)}
-    texts = confusable(spellings)
-    for line, row in _body(text, header):
-        if any(row[len(names) :]):
-            raise HistoryError(f"the row has {len(row)} cells, expected {len(names)}", line)
-        record: Record = {}
-        for name, is_compared, cell in zip(names, compared, chain(row, repeat("")), strict=False):
-            if record.get(name) is None:
-                record[name] = plain_value(cell, texts if is_compared else ())
-            elif cell:
-                raise HistoryError(f"the cell {cell!r} is in a column without its own name", line)
-        yield line, record
+    spellings: set[str] = set()
+    for batch in _batches(text, header) if may_be_confusable(text) else ():
+        spellings.update(*compress(batch.columns, compared))
+    texts = confusable([*filter(None, spellings)])
+    for lines, columns in _batches(text, header):
+        for line, extra in zip(lines, zip(*columns[len(names) :], strict=True), strict=False):
+            if any(extra):
+                count = len(names) + len(extra) - extra.count(None)
+                raise HistoryError(f"the row has {count} cells, expected {len(names)}", line)
+        values: dict[str, list[Any]] = {}
+        for name, is_compared, cells in zip(names, compared, columns, strict=False):
+            own = plain_values([cell or "" for cell in cells], texts if is_compared else ())
+            values[name] = [*map(_only, values[name], own, cells, lines)] if name in values else own
+        yield from _as_records(lines, values)
+
+
+def _only(earlier: object, value: object, cell: str | None, line: int) -> object:
+    """Return the value of two cells whose columns have the same name."""
+    if earlier is not None and cell:
+        raise HistoryError(f"the cell {cell!r} is in a column without its own name", line)
+    return value if earlier is None else earlier
+
+
+def _as_records(
+    lines: Sequence[int], columns: Mapping[str, Iterable[Any]]
+) -> Iterator[tuple[int, Record]]:
+    rows = zip(*columns.values(), strict=True)
+    return zip(lines, map(dict, map(zip, repeat([*columns]), rows)), strict=False)
+
+
+def _as_json(
+    lines: Sequence[int], columns: Mapping[str, Iterable[Any]]
+) -> tuple[Sequence[int], bytes]:
+    """Return the rows as JSON lines. Structs take a fifth of the time that dictionaries would."""
+    rows = map(_row_type(tuple(columns)), *columns.values())
+    return lines, _ENCODER.encode_lines([*rows])
+
+
+@lru_cache(maxsize=1)
+def _row_type(names: tuple[str, ...]) -> Callable[..., object]:
+    renamed = {f"column_{at}": name for at, name in enumerate(names)}
+    try:
+        return msgspec.defstruct("Row", list(renamed), rename=renamed)
+    except ValueError:  # JSON has to escape a character of a name
+        return lambda *cells: dict(zip(names, cells, strict=True))
 
 
 def _whole_rows(text: str, header: _Header, warnings: list[str]) -> str:
@@ -172,7 +237,7 @@ def _rows(text: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
     """Yield each row with the line in which it begins."""
     if csv.field_size_limit() < LINE_BYTES_MAX:  # the module has one limit for all its readers
         csv.field_size_limit(LINE_BYTES_MAX)
-    lines = (line[0] for line in _LINE.finditer(text))  # a StringIO takes four bytes per character
+    lines = chain.from_iterable(_chunks(text))
     reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True, strict=True)
     line = 1
     try:
@@ -183,22 +248,57 @@ def _rows(text: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
         raise HistoryError(f"invalid CSV: {why}", line) from why
 
 
-def _records(text: str, header: _Header, mapping: FieldMap | None) -> Iterator[tuple[int, Record]]:
-    """Yield the records. A cell's type depends on all rows, so parse twice instead of storing them."""
-    names = header.names
-    columns = [(column, name) for column, name in enumerate(names) if name]
-    if len({name for _, name in columns}) < len(columns):
+def _chunks(text: str) -> Iterator[StringIO]:
+    """Yield whole lines in small files, because a `StringIO` takes four bytes per character."""
+    begin = 0
+    while begin < len(text):
+        newline = _NEWLINE.search(text, begin + _CHUNK_CHARACTERS)
+        end = len(text) if newline is None else newline.end()
+        yield StringIO(text[begin:end], newline="")
+        begin = end
+
+
+def _values(
+    text: str, header: _Header, mapping: FieldMap | None
+) -> Iterator[tuple[Sequence[int], dict[str, Iterable[Any]]]]:
+    """Yield the lines and the named columns of each batch. A cell's type depends on all rows."""
+    named = {name: at for at, name in enumerate(header.names) if name}
+    if len(named) < sum(map(bool, header.names)):
         raise HistoryError("two columns have the same name", header.row + 1)
-    known = _meanings(header, _body(text, header), mapping)
-    for line, row in _body(text, header):
-        present = len(row)
-        yield (
-            line,
-            {
-                name: known[column][row[column]] if column < present else None
-                for column, name in columns
-            },
-        )
+    sorts = {name: _sort(mapping.name_of(name) if mapping else name) for name in named}
+    spellings: dict[str | None, dict[Any, Any]] = {sort: {} for sort in sorts.values()}
+    batches = []
+    for lines, columns in _batches(text, header):
+        _reject_unnamed(lines, columns, header.names)
+        # Equal cells share one string.
+        cells = {
+            name: [*map(spellings[sorts[name]].setdefault, columns[at], columns[at])]
+            for name, at in named.items()
+        }
+        batches.append((array("i", lines), cells))
+    known = {}
+    for sort in [*spellings]:
+        names = [name for name in named if sorts[name] == sort]
+        words = {word for name in names for word in mapping.words_in(name)} if mapping else ()
+        try:
+            known[sort] = _meanings(sort, spellings.pop(sort), words, header)
+        except CellError as why:
+            rows = (
+                row
+                for lines, cells in batches
+                for row in zip(lines, *map(cells.__getitem__, names), strict=True)
+            )
+            raise HistoryError(str(why), next(row[0] for row in rows if why.cell in row)) from None
+    for lines, cells in batches:
+        yield lines, {name: map(known[sorts[name]].get, own) for name, own in cells.items()}
+
+
+def _batches(text: str, header: _Header) -> Iterator[_Batch]:
+    for batch in batched(_body(text, header), _BATCH_ROWS, strict=False):
+        lines, rows = zip(*batch, strict=True)
+        columns: list[Sequence[Any]] = [*zip_longest(*rows)]
+        columns += repeat([None] * len(rows), len(header.names) - len(columns))
+        yield _Batch(lines, columns)
 
 
 def _body(text: str, header: _Header) -> Iterator[tuple[int, list[str]]]:
@@ -208,39 +308,33 @@ def _body(text: str, header: _Header) -> Iterator[tuple[int, list[str]]]:
 
 
 def _meanings(
-    header: _Header, rows: Iterator[tuple[int, list[str]]], mapping: FieldMap | None
-) -> Sequence[Mapping[str, Any]]:
-    """Return, for each column, a map from the text of a cell to its value."""
-    sorts = [_sort(mapping.name_of(name) if mapping else name) for name in header.names]
+    sort: str | None, spellings: dict[Any, Any], words: Collection[str], header: _Header
+) -> Mapping[str, Any]:
+    """Return the value of each spelling in one sort of column."""
+    spellings.pop(None, None)
+    if sort is None:
+        return {text: text.strip() or None for text in spellings}
+    if sort == "stamp":
+        return {text: plain_value(text, ()) for text in spellings}
+    if sort == "flag":
+        return flags(spellings)
     # A word that is about to be translated, such as nil, says nothing about the type of the others.
-    words: dict[str | None, set[str]] = {sort: set() for sort in sorts}
-    for name, sort in zip(header.names, sorts, strict=True):
-        words[sort].update(mapping.words_in(name) if mapping else ())
-    spellings: dict[str | None, dict[str, int]] = {sort: {} for sort in sorts}
-    columns = [spellings[sort] for sort in sorts]
-    for line, row in rows:
-        for column, cell in enumerate(row):
-            if column == 0 and not header.names[0] and cell.isdecimal():
-                continue  # the row's number, as pandas writes it
-            if cell and (column >= len(columns) or not header.names[column]):
+    for word in words:
+        spellings.pop(word, None)
+    has_point = header.delimiter == ","
+    found = meanings(spellings, has_decimal_point=has_point, are_times=sort == "time")
+    found.update((word, word) for word in words)
+    return found
+
+
+def _reject_unnamed(
+    lines: Sequence[int], columns: Sequence[Sequence[Any]], names: Sequence[str]
+) -> None:
+    for at, (cells, name) in enumerate(zip_longest(columns, names)):
+        for line, cell in () if name else zip(lines, cells, strict=True):
+            is_number_of_row = at == 0 and cell.isdecimal()  # as pandas writes it
+            if cell and not is_number_of_row:
                 raise HistoryError(f"the cell {cell!r} is in a column without a name", line)
-            if column < len(columns):
-                columns[column].setdefault(cell, line)
-
-    def values(sort: str | None, found: dict[str, int]) -> Mapping[str, Any]:
-        if sort is None:
-            return {text: text.strip() or None for text in found}
-        if sort == "stamp":
-            return {text: plain_value(text, ()) for text in found}
-        if sort == "flag":
-            return flags(found)
-        typed = {text: line for text, line in found.items() if text not in words[sort]}
-        untyped = {word: word for word in words[sort]}
-        has_point = header.delimiter == ","
-        return meanings(typed, has_decimal_point=has_point, are_times=sort == "time") | untyped
-
-    known = {sort: values(sort, found) for sort, found in spellings.items()}
-    return [known[sort] for sort in sorts]
 
 
 def _sort(name: str) -> str | None:

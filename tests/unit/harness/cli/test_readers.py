@@ -302,3 +302,17 @@ def test_the_hints_of_a_skeleton_name_the_operations_of_the_model(gong):
     Path("own").write_text(json.dumps(flat(0, 1, "a", "") | {"queue size": 1}))
     err = gong("check", "own", "--model", "fifo-queue").err
     assert ('"enqueue"' in err, "cas" in err) == (True, False)
+
+
+def test_a_field_that_only_a_late_record_has_is_named_too(gong):
+    late = {"who": 1, "req": {"put": 2, "ttl": 5}}
+    records = [{"who": 1, "req": {"put": 1}}] * 3 + [late, {"who": 1, "req": {"put": 3}, "dc": 1}]
+    Path("calls.jsonl").write_text("".join(f"{json.dumps(record)}\n" for record in records))
+    Path("mine.py").write_text(
+        "import gong\n"
+        "def read(path):\n"
+        "    for line, r in gong.records(path):\n"
+        "        yield {'line': line, 'process': r['who'], 'f': 'put', 'value': r['req']['put'],\n"
+        "               'call': 2 * line, 'return': 2 * line + 1}\n"
+    )
+    assert json.loads(checked(gong, "--json").out)["not_checked"]["fields"] == ["req.ttl", "dc"]
