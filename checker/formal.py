@@ -12,13 +12,13 @@ from gong.checker.model import Model
 lazy from gong.checker import pipeline
 lazy from gong.checker.assumptions import Assumptions
 lazy from gong.checker.budget import Budget, sharing_memory, with_memory_limit
-lazy from gong.checker.errors import UnsupportedError
+lazy from gong.checker.errors import OperationError, UnsupportedError
 lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.input.arguments import validate_arguments, validate_budget
 lazy from gong.checker.input.exceptions import with_all_exceptions
 lazy from gong.checker.input.faithful import trusting_recorder_of
 lazy from gong.checker.input.given import HasOperations, as_history
-lazy from gong.checker.input.keys import with_keys_for, without_split
+lazy from gong.checker.input.keys import with_advice_on_keys, with_keys_for, without_split
 lazy from gong.checker.input.reading import Reading
 lazy from gong.checker.input.ties import without_ties
 lazy from gong.checker.models.by_name import find_model
@@ -93,7 +93,12 @@ def case_of(
 def verdict_on(case: Case) -> Verdict:
     """Decide the case. A history whose very meaning is open has no verdict unless its readings agree."""
     with trusting_recorder_of(case.given):
-        verdict, doubt = pipeline.finish(case), None
+        try:
+            verdict, doubt = pipeline.finish(case), None
+        except OperationError as why:
+            if (advised := with_advice_on_keys(why, case.given)) is None:
+                raise
+            raise advised from why
         with pipeline.questioning(verdict):
             doubt = doubt_from(_readings(case, verdict), verdict, case)
     if doubt is None:

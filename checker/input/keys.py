@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 lazy from gong.checker.budget import Budget, Meter
-lazy from gong.checker.errors import CheckerError
+lazy from gong.checker.errors import CheckerError, OperationError
 lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.input.interpretation import Interpreter
 lazy from gong.checker.input.reading import Reading
@@ -21,7 +21,7 @@ lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.values import token
 lazy from gong.findings import Kind
 lazy from gong.history import History, Operation, Outcome
-lazy from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair
+lazy from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair, may_hide_keys
 lazy from gong.history.schema.readings import settled, unsplit
 
 _WORK_MAX: Final = 1_000_000
@@ -44,6 +44,16 @@ def without_split(history: History, model: Model) -> Iterator[Reading]:
             "in Python, pass keyed=True or keyed=False to gong.load"
         )
         yield Reading(Kind.UNCLEAR_KEYS, unsplit(history), model, lambda _: text)
+
+
+def with_advice_on_keys(error: OperationError, history: History) -> OperationError | None:
+    """Return the error with advice, if pairs that were not taken for keys may have caused it."""
+    if "--keyed" in str(error) or not may_hide_keys(history):
+        return None
+    return OperationError(
+        f"{str(error).removesuffix('.')}. If the values are [key value] pairs, pass --keyed, or "
+        "keyed=True to gong.load"
+    )
 
 
 def _is_keyed(whole: History, by_key: History, model: Model) -> bool | None:

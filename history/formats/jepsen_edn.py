@@ -30,7 +30,7 @@ lazy from gong.history.formats.text import decoded, read_rest
 lazy from gong.history.history import History, history_of
 lazy from gong.history.marks import FLAGS, MarkedInvocation, Marks
 lazy from gong.history.operation import MISMATCH, Operation, Outcome, is_transaction
-lazy from gong.history.schema.keyed import has_keys
+lazy from gong.history.schema.keyed import has_keys, would_show_keys
 lazy from gong.history.schema.ordering import rejoined
 lazy from gong.history.schema.readings import split
 lazy from gong.history.schema.unknown_fields import IgnoredFields
@@ -196,15 +196,16 @@ def write(
 ) -> None:
     """Write a stream of maps, one per line, in rank order.
 
-    If an operation has a key, its values are written as `[key value]` pairs, to be read with
-    `keyed`. A cas mismatch is a `:fail` with the error `:mismatch`. Jepsen cannot express that a
+    If an operation has a key, its values are written as `[key value]` pairs if a reader will
+    recognize those, and otherwise it has the field `:key`. A cas mismatch is a `:fail` with the error `:mismatch`. Jepsen cannot express that a
     read found nothing, so such a read has an unknown result when it is read back. A write repeats its
     argument if it has no result, or if that would be mistaken for the value that was written. The first map
     also has the `facts` of a header, as `gong.history.schema.header.facts_in` returns them.
     """
     operations = list(operations)
     # A reader could not tell the pairs of these operations from their ordinary values.
-    as_pairs = not any(o.f in ("send", "echo") for o in operations)
+    are_ambiguous = any(o.f in ("send", "echo") for o in operations)
+    as_pairs = not are_ambiguous and would_show_keys(operations)
     repeats_puts = _puts_return_nothing(operations)
     told = (
         structs.replace(o, output=o.value)

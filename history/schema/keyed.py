@@ -5,7 +5,7 @@ returns `[3 7]`; a cas is invoked with `[3 [7 8]]`, or with `[3 7 8]` by other t
 declares this, and the same values may be the two arguments of a method, so `readings` decides.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice, repeat
 from typing import Any, Final, NamedTuple
@@ -79,6 +79,20 @@ def are_pairs(history: History) -> bool | str:
     if read is not None and (is_written or is_asked_by_key):
         return f"the {read.f} in {place(read.line)} was not invoked with [key null]"
     return is_asked_by_key
+
+
+def would_show_keys(operations: Iterable[Operation]) -> bool:
+    """Return whether `are_pairs` would recognize the keys of these operations if their values held them."""
+    return any(
+        _is_invoked_with_key(_Parts(o.f.lower(), None, [o.key, o.value], None, o.line))
+        for o in operations
+    )
+
+
+def may_hide_keys(unsplit: History) -> bool:
+    """Return whether the first values are all pairs whose keys the results repeat, although none has a key."""
+    are_all_pairs = all(o.key is None and is_pair(o.value) for o in _first_parts(unsplit))
+    return are_all_pairs and repeats_keys(unsplit)
 
 
 def _is_invoked_with_key(asked: _Parts) -> bool:

@@ -17,7 +17,7 @@ from gong.history.history import History
 from gong.history.operation import Operation
 lazy from gong.history.errors import HistoryError
 lazy from gong.history.positions import place
-lazy from gong.history.schema.keyed import are_pairs, by_key, repeats_keys
+lazy from gong.history.schema.keyed import are_pairs, by_key, has_keys, repeats_keys
 
 _SPLIT: Final = (
     "values are read as [key value] pairs, the way Jepsen writes independent keys, and each key "
@@ -42,10 +42,10 @@ def split(
     applies the rules of a format that depend on the keys to each reading.
 
     Raises:
-        HistoryError: `keyed` is true, but some value is not a pair.
+        HistoryError: `keyed` is true, but no operation has a key, and some value is not a pair.
     """
     if keyed is not None:
-        return finish(by_key(history) if keyed else history)
+        return finish(_as_declared(history) if keyed else history)
     # `gong.record` writes `pycall`, and then a pair is an argument.
     has_calls = history.columns is None and any(each.pycall for each in history.operations)
     found = not has_calls and are_pairs(history)
@@ -58,6 +58,16 @@ def split(
             return linked(finish(guess), finish(history))
     notes = [_MAY_BE_KEYED.format(why=found)] if found else []
     return finish(replace(history, warnings=[*history.warnings, *notes]))
+
+
+def _as_declared(history: History) -> History:
+    """Split the values, unless they are not pairs because a field has the keys."""
+    try:
+        return by_key(history)
+    except HistoryError:
+        if not has_keys(history):
+            raise
+        return history
 
 
 def linked(history: History, whole: History | None, cls: type[Operation] = Operation) -> History:

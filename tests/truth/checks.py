@@ -114,8 +114,6 @@ class Again:
             header = [f"--{field}={self.first.json[field]}" for field in ("model", "consistency")]
             options = self.options if to in ("cbor", "gong") else header + self.options
             other = self.shell.gong("check", file, *options)
-            if to == "jepsen-edn" and other.status == REFUSED:  # no field says that it has keys
-                other = self.shell.gong("check", file, *options, "--keyed")
             self.expect_same(other, may_be_undecided=True)
 
     def certificate(self):

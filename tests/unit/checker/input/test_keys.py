@@ -235,3 +235,37 @@ def test_a_read_of_nil_is_unknown_in_whichever_reading_is_chosen(tmp_path):
     history = gong.load(path)
     assert [one.outcome.value for one in history.operations] == ["ok", "ok", "info"]
     assert [one.outcome.value for one in history.other_reading.operations] == ["ok", "ok", "ok"]
+
+
+KEYED_WITHOUT_BLANK_READS = {
+    "offset-log": [("append", "a", 0), ("read", 0, ["a"])],
+    "set": [("add", 1, True), ("contains", 1, True)],
+    "register": [("write", 1, None)],
+}
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("model", KEYED_WITHOUT_BLANK_READS)
+def test_a_history_keeps_its_keys_in_edn_although_no_read_would_show_them(tmp_path, capsys, model):
+    rows = [(key, *row) for row in KEYED_WITHOUT_BLANK_READS[model] for key in "xy"]
+    records = (
+        {"process": 1, "f": f, "key": key, "value": value, "output": output, "call": n, "return": n}
+        for n, (key, f, value, output) in enumerate(rows)
+    )
+    (file := tmp_path / "h.jsonl").write_text("".join(f"{json.dumps(r)}\n" for r in records))
+    edn = tmp_path / "h.edn"
+    assert caller(capsys)("convert", file, edn).code == 0
+    for keyed in (None, True):
+        history = gong.load(edn, keyed=keyed)
+        assert [(o.key, o.f, o.value) for o in history.operations] == [row[:3] for row in rows]
+        assert check(history, model)
+
+
+def test_an_error_about_pairs_that_may_hold_keys_says_how_to_split_them(tmp_path):
+    rows = ("append", ["x", "a"], ["x", 0]), ("append", ["y", "b"], ["y", 0])
+    file = saved(tmp_path / "h.jsonl", *rows)
+    with pytest.raises(OperationError, match=r"must return its offset.*pass --keyed"):
+        check(gong.load(file), "offset-log")
+    assert check(gong.load(file, keyed=True), "offset-log")
+    with pytest.raises(OperationError, match=r'not "zero"$'):
+        check(gong.load(saved(file, ("append", ["x", "a"], "zero"))), "offset-log")
