@@ -309,6 +309,8 @@ class System(adapters.System):
 
     definite: ClassVar = (Unreachable, Declined)
     interruptible = True
+    leads_by_log = False
+    """It is set once a member has logged its role, because a setting or a subclass may silence the log."""
     # If a member loses power while it receives a snapshot, the leader sends the next one only
     # after a keepalive probe has ended that connection, which takes 30 s.
     start_timeout_s = 45.0
@@ -362,24 +364,14 @@ class System(adapters.System):
 
     def leads(self, node: Node) -> Term | bool:
         """Return the member's term, if it believes that it is the leader."""
-        client = self._idle.pop(address := node.address(), None) or Client(address)
-        status = _try_asking(client, "/v3/maintenance/status", {})
-        if self._idle.setdefault(address, client) is not client:  # calls may be concurrent
-            client.close()
-        if status is None or status.get("leader") != status["header"]["member_id"]:
-            return False
+        if role := node.last_logged(r"became [a-z-]+ at term \d+"):
+            self.leads_by_log = True
+        if self.leads_by_log:
+            return role.startswith("became leader") and Term(int(role.rpartition(" ")[2]))
         # The status has the term of the last applied entry, which may be that of an earlier leader.
-        won = node.last_logged(r"(?<=became leader at term )\d+")
-        return Term(int(won)) if won else True
-
-    @cached_property
-    def _idle(self) -> dict[str, Client]:
-        """The clients for `leads`. A new connection costs etcd more than the request."""
-        return {}
-
-    def _close_connections(self) -> None:
-        while self._idle:
-            self._idle.popitem()[1].close()
+        with closing(Client(node.address())) as client:
+            status = _try_asking(client, "/v3/maintenance/status", {})
+        return status is not None and status.get("leader") == status["header"]["member_id"]
 
     def missing(self) -> str:
         """Say how to install etcd. The wheel's release has the data-loss bug; Debian's does not."""

@@ -27,14 +27,20 @@ class WrongLibrary(TypeError):
     """Code that needs asyncio ran on Trio. Like any TypeError, it counts as a bug in the user's code."""
 
 
-async def ask(method: Callable[..., Any], *arguments: object) -> Any:  # noqa: ANN401 - its own
-    """Call a method of an adapter: on its event loop if it is async, and otherwise in a thread."""
+async def ask(method: Callable[..., Any], *arguments: object, is_quick: bool = False) -> Any:  # noqa: ANN401 - its own
+    """Call a method of an adapter: on its event loop if it is async, and otherwise in a thread.
+
+    A method that `is_quick` never blocks, and so needs no thread.
+    """
     owner = getattr(method, "__self__", None)
     if iscoroutinefunction(method):
         return await on_loop(owner, partial(method, *arguments), method)
-    answer = await trio.to_thread.run_sync(
-        method, *arguments, abandon_on_cancel=True, limiter=trio.CapacityLimiter(1)
-    )  # a private limiter, because hanging calls may have used up Trio's
+    if is_quick:
+        answer = method(*arguments)
+    else:
+        answer = await trio.to_thread.run_sync(
+            method, *arguments, abandon_on_cancel=True, limiter=trio.CapacityLimiter(1)
+        )  # a private limiter, because hanging calls may have used up Trio's
     return await on_loop(owner, lambda: answer, method) if isawaitable(answer) else answer
 
 

@@ -263,6 +263,9 @@ class System(ABC):
     interruptible: ClassVar[bool] = False
     """Whether gong may call a blocking client's `close` from another thread, to end a call that
     has timed out. By default, a client is created, used and closed on one thread."""
+    leads_by_log: bool = False
+    """The declaration that `leads` only reads the nodes' logs, and never blocks. gong then calls it
+    without a thread, and mostly when a log has grown. A subclass that overrides `leads` must repeat it."""
     async_library: ClassVar[Literal["asyncio", "trio"] | None] = None
     """The library on which the `async def` methods of the adapter and its clients run. By default,
     it is the one that the adapter's module imports, directly or through a client library."""
@@ -452,9 +455,6 @@ class System(ABC):
 
     def _gong_expect_no_other_clients(self) -> None:  # noqa: B027 - few adapters gain from it
         """Tell an included adapter that neither the user nor the user's code can reach its servers."""
-
-    def _close_connections(self) -> None:  # noqa: B027 - most adapters keep none
-        """Close what an included adapter has kept open for `leads`. The servers have stopped."""
 
     def complaints(self) -> Sequence[str]:
         """Return one sentence for each protocol violation by a node.

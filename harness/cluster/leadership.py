@@ -11,10 +11,14 @@ import trio
 
 from gong.harness.cluster.network.traffic import taps_of
 from gong.harness.cluster.polling import QUIET_S, polling
-from gong.harness.concurrency.waiting import disturbances, note_disturbance
+from gong.harness.concurrency.waiting import disturbances, move_on_when, note_disturbance
+from gong.harness.files.watching import watching_files
 
 _SILENCE_S: Final = 0.3
 """Heartbeats are usually more frequent than this, and a round of an election is usually shorter."""
+_PAUSES_MAX: Final = 10
+_LOG_QUIET_S: Final = 1.0
+"""After this long, gong asks without a sign. `leads` may read a file that gong does not watch."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,6 +56,11 @@ class _AsksNodes(Protocol):
     async def update_leaders(self, asked: Collection[int]) -> list[int]: ...
 
 
+def reads_logs(cluster: object) -> bool:
+    """Return whether a node's claim changes only with a log, or with what gong does to the node."""
+    return getattr(cluster, "leads_by_log", False)
+
+
 async def wait_leaders(
     cluster: _Cluster, accept: Callable[[list[int]], object], *, pause_s: float = 0.02
 ) -> list[int]:
@@ -59,6 +68,8 @@ async def wait_leaders(
 
     gong asks at once, and again after each sign of an election, but at most every `pause_s`.
     """
+    if reads_logs(cluster):
+        return await _wait_in_logs(cluster, accept, pause_s)
     if (taps := taps_of(cluster.network)) is None:
         taps = []
     election = _Election(cluster)
@@ -70,6 +81,26 @@ async def wait_leaders(
         return leaders
     finally:
         taps.remove(election.note_message)
+
+
+async def _wait_in_logs(
+    cluster: _Cluster, accept: Callable[[list[int]], object], pause_s: float
+) -> list[int]:
+    """Ask only after a change, because here no sign precedes it, and messages are no sign."""
+
+    def is_disturbed() -> bool:
+        return disturbances() != seen
+
+    with watching_files(cluster.log_of(1).parent) as logs:
+        seen, began = disturbances(), trio.current_time()
+        while not accept(leaders := await cluster.leaders()):
+            # Some servers log all the time, and a long election needs no exact time.
+            await trio.sleep(pause_s * max(1, min(trio.current_time() - began, _PAUSES_MAX)))
+            with move_on_when(is_disturbed) as quiet:
+                quiet.relative_deadline = _LOG_QUIET_S
+                await logs.wait()
+            seen = disturbances()
+        return leaders
 
 
 class _Election:

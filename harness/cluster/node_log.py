@@ -29,8 +29,12 @@ class NodeLog:
         searches = self._searches  # a search that overlaps `forget` must not outlive it
         offset, found = searches.get(pattern, (self._start, None))
         expression = re.compile(pattern)
-        if not self.path.exists():  # the server has not started yet
+        try:
+            size = self.path.stat().st_size
+        except FileNotFoundError:  # the server has not started yet
             return None
+        if size == offset:
+            return found
         with self.path.open("rb") as file:
             file.seek(offset)
             for line in file:

@@ -185,6 +185,14 @@ class SystemCluster(Supervisor):
         return self.system.implements("leads") and (traffic is None or traffic.has_leaders)
 
     @property
+    def leads_by_log(self) -> bool:
+        """Whether the adapter's `leads` only reads logs. A subclass that overrides it must say so again."""
+        if not self.system.leads_by_log or self.sole_writer is not None:
+            return False
+        classes = map(vars, type(self.system).__mro__)
+        return "leads_by_log" in next(c for c in classes if "leads" in c or "leads_by_log" in c)
+
+    @property
     def leader(self) -> int | None:
         """A running node that led when gong last asked. Of rivals, it is the most recent one."""
         return next(iter(self.known_leaders.claimants), None)
@@ -503,7 +511,11 @@ class SystemCluster(Supervisor):
         running = [n for n in self.nodes if n not in down and n not in paused]
         starting = [n for n, m in members if m.is_starting]
         asked_at = trio.current_time()
-        answers = await _ask_each([n for n in running if n in asked], self._led_by)
+        if self.leads_by_log:  # no answer waits for a server, so tasks would only cost time
+            await trio.lowlevel.checkpoint()
+            answers = {n: await self._led_by(n) for n in running if n in asked}
+        else:
+            answers = await _ask_each([n for n in running if n in asked], self._led_by)
         if asked_at >= self.asked_at:  # otherwise a later question has overtaken this one
             down += [n for n in running if not self.is_up(n)]  # it was killed while gong asked
             # A paused leader keeps its claim, because it is not a new leader when it resumes.
@@ -536,7 +548,7 @@ class SystemCluster(Supervisor):
     async def _led_by(self, node: int) -> Claims | None:
         if self.sole_writer is not None:
             return claims_in(self.sole_writer.leader == self._members[node].name)
-        return await self._probe(self.system.leads, node, claims_in)
+        return await self._probe(self.system.leads, node, claims_in, is_quick=self.leads_by_log)
 
     async def _can_connect(self, node: Node) -> bool:
         session = Session(self.system, node)
@@ -559,11 +571,13 @@ class SystemCluster(Supervisor):
         question: Callable[[Node], Any],
         node: int,
         interpret: Callable[[object], T] = bool,  # type: ignore[assignment]
+        *,
+        is_quick: bool = False,
     ) -> T | None:
         """Call `is_healthy` or `leads`. Return None after a timeout or an error."""
         with trio.move_on_after(_ANSWER_TIMEOUT_S):
             try:
-                answer = interpret(await ask(question, self.places[node - 1]))
+                answer = interpret(await ask(question, self.places[node - 1], is_quick=is_quick))
             except Exception as error:  # for example, the node exited during the request
                 name = "client" if question == self._can_connect else question.__name__
                 owner = terms_of(self.system).system
@@ -689,7 +703,6 @@ class SystemCluster(Supervisor):
                 )
         finally:
             await super().stop()
-            self.system._close_connections()  # noqa: SLF001 - users' adapters own the public names
 
 
 class _AddressBook:

@@ -12,7 +12,7 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.leadership import wait_leaders
+from gong.harness.cluster.leadership import reads_logs, wait_leaders
 from gong.harness.cluster.network.traffic import Tap, Traffic, taps_of, traffic_of
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.concurrency.waiting import notify, until
@@ -55,7 +55,8 @@ async def watch_roles(
     """Offer each change of role. If gong cannot tell which node leads, `only_leaders` has no effect."""
     cluster = watch.run.cluster
     only_leaders &= has_leaders(cluster)
-    taps, beat_s = taps_of(cluster.network), watch.run.fault_stats.heartbeat_s
+    taps = None if reads_logs(cluster) else taps_of(cluster.network)
+    beat_s = watch.run.fault_stats.heartbeat_s
     async with trio.open_nursery() as nursery:
         nursery.start_soon(_give_up_without_election, watch)
         if traffic := traffic_of(cluster.network):
@@ -85,7 +86,7 @@ async def _give_up_without_election(watch: Watch) -> None:
 
 
 async def _ask_promptly(cluster: Cluster, accept: Callable[[list[int]], bool]) -> None:
-    if taps_of(cluster.network) is not None:
+    if reads_logs(cluster) or taps_of(cluster.network) is not None:
         await wait_leaders(cluster, accept, pause_s=ASK_PAUSE_S)
         return
     # On this network, gong sees no sign of an election among servers that log nothing.
