@@ -82,6 +82,7 @@ def leads(self, node):
 _CONFIRM_TERM: Final = (
     "# If this number is the term, delete `is_guess`. Two leaders of one term then fail a run."
 )
+_BY_LOG: Final = "leads_by_log = True  # delete this line if `leads` asks the server\n\n"
 _NO_LEADS: Final = """\
 # To aim faults at the leader, ask the node for its role, or read its log:
 # def leads(self, node):
@@ -227,14 +228,14 @@ def _leads_by_pattern(pattern: str, term: str | None = None) -> str:
 def _leads_by_log(lines: list[str], condition: str, term: str | None) -> str:
     """The `lines` define `roles`, the pattern of the lines that may have the term."""
     if term is None:
-        return _method("leads", [*lines, f"return {condition}"])
+        return _BY_LOG + _method("leads", [*lines, f"return {condition}"])
     ending = [
         f"is_leader = {condition}",
         f"term = re.search({raw_string(term)}, node.last_logged(roles, whole_line=True))",
         _CONFIRM_TERM,
         "return gong.Term(int(term[1]), is_guess=True) if is_leader and term else is_leader",
     ]
-    return _method("leads", [*lines, *ending])
+    return _BY_LOG + _method("leads", [*lines, *ending])
 
 
 def _leads_by_wins(pattern: str, term: str | None) -> str:
@@ -244,14 +245,15 @@ def _leads_by_wins(pattern: str, term: str | None) -> str:
         "winner = node.last_to_log(won)",
     ]
     if term is None:
-        return _method("leads", [*lines, "return winner is node and bool(node.last_logged(won))"])
+        lines.append("return winner is node and bool(node.last_logged(won))")
+        return _BY_LOG + _method("leads", lines)
     ending = [
         "lines = (each.last_logged(won, whole_line=True) for each in (node, winner))",
         f"own, last = (re.findall({raw_string(term)}, line)[:1] for line in lines)",
         _CONFIRM_TERM,
         "return own and own == last and gong.Term(int(own[0]), is_guess=True)",
     ]
-    return _method("leads", [*lines, *ending])
+    return _BY_LOG + _method("leads", [*lines, *ending])
 
 
 def _file(
