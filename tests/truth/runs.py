@@ -119,10 +119,11 @@ def _etcd(random):
 
 
 def _store(random):
-    kinds = PROCESS_FAULTS + LINK_FAULTS + LEADER_FAULTS + DISK_FAULTS
+    protocol = random.choice(("multipaxos", "multipaxos", "mdl", "epaxos", "spaxos"))
+    kinds = PROCESS_FAULTS + LINK_FAULTS + DISK_FAULTS
+    kinds += () if protocol in ("epaxos", "spaxos") else LEADER_FAULTS
     kinds = [kind for kind in kinds if kind != "terminate"]  # its nodes can only be killed
-    options = {"nodes": 3, "faults": _faults(random, kinds, "all", "swarm")}
-    options["protocol"] = random.choice(("multipaxos", "multipaxos", "mdl", "epaxos", "spaxos"))
+    options = {"nodes": 3, "faults": _faults(random, kinds, "all", "swarm"), "protocol": protocol}
     options["shards"] = random.choice((1, 1, 2))
     options |= {"tls": None} if random.random() < 0.1 else {}
     return Run("gong", "kv", None, options)
