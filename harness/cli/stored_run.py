@@ -31,6 +31,8 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
     is_of_run = Path(file).name.startswith("history.") and path.with_name("run.json").is_file()
     if is_of_run and report.result.get("masked"):
         report = _as_before_masking(report, path)
+    if is_of_run and report.code is ExitCode.NOT_VALID:
+        return _with_known_failures(report, path)
     if not is_of_run or report.code not in (ExitCode.VALID, ExitCode.UNDECIDED):
         return report
     # A model that gong has only guessed cannot refute the one with which the run was checked.
@@ -44,6 +46,23 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
     result |= {"outcome": "failed" if is_failed else "undecided", **run.violation}
     code = ExitCode.NOT_VALID if is_failed else ExitCode.UNDECIDED
     return report._replace(code=code, result=result, words=words)
+
+
+def _with_known_failures(report: FileReport, path: Path) -> FileReport:
+    """Say why the run has passed although its history has a violation."""
+    try:
+        result = RunDirectory(path.parent).read_result()
+    except InputError:
+        return report  # the violation stands, whatever became of the run
+    if result.outcome != "passed" or not result.known_failures:
+        return report
+    names = ", ".join(dict.fromkeys(each.anomaly for each in result.known_failures))
+    reason = f"its test accepts these failures: {names}"
+    advice = "This check accepts only what you pass as --known-failure."
+    return report._replace(
+        result=report.result | {"run": {"outcome": "passed", "reason": reason}},
+        words=f"{report.words}\n  The run passed, because {visible_lines(reason)}. {advice}",
+    )
 
 
 class _RunOutcome(NamedTuple):

@@ -32,7 +32,7 @@ def try_seed(seed, folder):
     result = json.loads(stored.read_text())
     history = stored.with_name("history.jsonl")
     _know_the_run(shell, run, answer, result, History(history))
-    _compare_commands(shell, result)
+    _compare_commands(shell, run.options.get("known-failure"), result)
     if run.workload in COLLECTIONS:
         check_lost_element(shell, History(history), Random(seed))
     for number in range(HISTORIES if result["ok"] else 0):
@@ -54,7 +54,7 @@ def _know_the_run(shell, run, answer, result, history):
         shell.expect(status == FAILED, "a run with a wrong read does not fail", answer, str(read))
 
 
-def _compare_commands(shell, result):
+def _compare_commands(shell, known_failure, result):
     run, outcome = "runs/latest", result["outcome"]
     first_page = outcome_of_page(shell.folder / run / "report.html")
 
@@ -62,7 +62,8 @@ def _compare_commands(shell, result):
     agree(shell, judged, judged.json, result, ("outcome", "verdict", *FIGURES))
     shell.expect(judged.status == STATUSES[outcome], "judge has another status", judged)
 
-    checked = shell.gong("check", run, "--json", CHECK_LIMIT)
+    accepting = [f"--known-failure={known_failure}"] if known_failure else []
+    checked = shell.gong("check", run, "--json", CHECK_LIMIT, *accepting)
     agree(shell, checked, checked.json, result, COUNTS)
     # A run can be undecided for a reason that its history does not show, such as an idle fault.
     allowed = (PASSED, UNDECIDED) if outcome == "undecided" else (STATUSES[outcome],)

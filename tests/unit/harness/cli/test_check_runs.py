@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -45,6 +46,19 @@ def test_a_broken_invariant_fails(tmp_path: Path, capsys: pytest.CaptureFixture[
     assert json.loads(checked(capsys, run, "--json")[1])["valid"] is False
     assert checked(capsys, str(GOOD), run)[0] == 1
     assert checked(capsys, f"{run}/history.jsonl")[0] == 0
+
+
+def test_a_violation_that_the_run_has_accepted_is_named_as_such(tmp_path, capsys):
+    known = [{"declaration": "stale read", "anomaly": "stale read"}]
+    run = run_directory(tmp_path, {"outcome": "passed", "reason": None, "known_failures": known})
+    (tmp_path / "history.jsonl").unlink()
+    with Recorder(tmp_path / "history.jsonl", count().__next__) as recorder:
+        for f, value in ("write", 1), ("write", 2), ("read", 1), ("read", 2):
+            recorder.ok(recorder.invoke(0, f, value if f == "write" else None), value)
+    code, out = checked(capsys, run)
+    assert code == 1
+    assert "The run passed, because its test accepts these failures: stale read." in out
+    assert checked(capsys, run, "--known-failure", "stale read")[0] == 0
 
 
 def result_with(outcome: str, *findings: tuple[str, str], **more: object) -> dict[str, Any]:
