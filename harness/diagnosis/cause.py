@@ -40,7 +40,18 @@ def cause_of(
         each["kind"] in _OUTAGES for each in judged.get("findings", [])[:1]
     ):
         period = failure.outage
-    return "\n".join(faults_around(history, *period)) or None
+    return "\n".join((*_reassurance(judged), *faults_around(history, *period))) or None
+
+
+def _reassurance(judged: Mapping[str, Any]) -> list[str]:
+    """Say that an outage was all that went wrong, if no other check has a failure or a doubt."""
+    kinds = {each["kind"] for each in judged.get("findings", []) if each.get("level") != "note"}
+    is_valid = judged.get("verdict") in ("linearizable", "valid") and not judged.get(
+        "known_failures"
+    )
+    if is_valid and kinds and kinds.issubset(_OUTAGES):
+        return ["The data was consistent: gong found no violation in the history."]
+    return []
 
 
 def _first_unserved(history: History, judged: Mapping[str, Any]) -> Operation | None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import islice, zip_longest
+from itertools import chain, islice, zip_longest
 from math import inf
 from pathlib import Path
 from typing import Any, Final
@@ -52,6 +52,7 @@ from gong.harness.timeline.warnings import doubts_about
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S, Outage, Timings, Unavailability
 from gong.history.history import History
+lazy from gong.harness.report.leader_losses import as_measured, failover_periods, period_around
 
 _STYLES: Final = ("page.css", "anomalies.css", "sequence.css")
 _SCRIPTS: Final = ("back", "copy", "tables")
@@ -109,7 +110,7 @@ class Shown:
     faults: Faults
     outages: Unavailability
     by_kind: Mapping[str, Sequence[Outage]]
-    """The outages of the reads and of the writes, also for each shard, if they have any."""
+    """The outages of the reads and of the writes, also for each shard, and the failovers, if there are any."""
     suspects: Sequence[int]
     """Indices of the operations of the counterexample, starting with the most important."""
     culprit: int | None = None
@@ -157,10 +158,10 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
     """Return the HTML of the whole page. Raises ReportError if the excerpt is empty."""
     operations = history.operations
     timeline = Timeline(history)
-    faults, timings = timeline.annotations, timeline.timings
     figures = Figures(
         timeline, time_limit_s=subject.time_limit_s, max_unavailable_s=subject.max_unavailable_s
     )
+    faults, timings = as_measured(figures), timeline.timings
     starts = [band.start for band in faults.bands]
     shown = Shown(
         history=history,
@@ -194,7 +195,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         culprit=shown.culprit,
         steps=shown.steps,
         count=len(operations),
-        **_timeline(shown, figures, subject),
+        **_timeline(shown, figures, subject, judged),
         **_fault_tables(shown, figures),
         series=[each.name for each in shown.series],
         tables=_stats_tables(figures, judged),
@@ -222,7 +223,10 @@ def _drawn_outages(figures: Figures) -> dict[str, Sequence[Outage]]:
     }
     worst = sorted(of_shards, key=lambda name: -of_shards[name].outages.longest_s)[:_SHARD_ROWS_MAX]
     rows = figures.by_kind | {name: each for name, each in of_shards.items() if name in worst}
-    return {name: each.outages.windows for name, each in rows.items() if each.outages.windows}
+    found: dict[str, Sequence[Outage]] = {name: each.outages.windows for name, each in rows.items()}
+    if figures.timeline.history.has_times and figures.timeline.faults:
+        found["failover"] = failover_periods(figures.service.failovers)
+    return {name: windows for name, windows in found.items() if windows}
 
 
 def _stats_tables(figures: Figures, judged: Mapping[str, Any]) -> list[Table]:
@@ -232,7 +236,9 @@ def _stats_tables(figures: Figures, judged: Mapping[str, Any]) -> list[Table]:
     return [each for each in tables if not (each.title == ERRORS and judged.get("errors"))]
 
 
-def _timeline(shown: Shown, figures: Figures, subject: Subject) -> dict[str, Any]:
+def _timeline(
+    shown: Shown, figures: Figures, subject: Subject, judged: Mapping[str, Any]
+) -> dict[str, Any]:
     """Return the template's variables about the embedded operations and their orders."""
     history, moments = shown.history, _moments(shown, figures)
     selection = select(
@@ -247,6 +253,7 @@ def _timeline(shown: Shown, figures: Figures, subject: Subject) -> dict[str, Any
     data = {
         **_data(shown, figures.timeline, selection, subject.excerpt),
         "loadEnd": shown.since(figures.load.end) if figures.load.is_of_run else None,
+        "opening": _opening(shown, judged),
         "linearization": encoded(orders, selection.indices),
         "log": _log_data(shown, subject, moments),
     }
@@ -260,6 +267,17 @@ def _timeline(shown: Shown, figures: Figures, subject: Subject) -> dict[str, Any
         "has_log": bool(data["log"]),
         "data": Markup(data_block(data)),  # noqa: S704 - `data_block` escapes it
     }
+
+
+def _opening(shown: Shown, judged: Mapping[str, Any]) -> list[int] | None:
+    """Return the outage or the failover that has decided a run, if one has."""
+    match judged.get("findings"):
+        case [{"kind": "unavailable" | "no progress" | "busy machine", "time": int(time)}, *_]:
+            time_s = (shown.since(time) - shown.first_call) / NS_PER_S
+            period = period_around(time_s, chain(shown.outages.windows, *shown.by_kind.values()))
+            return _periods(shown, [period])[0] if period else None
+        case _:
+            return None
 
 
 def _as_answered(history: History) -> Sequence[Operation]:
@@ -311,7 +329,7 @@ def _fault_tables(shown: Shown, figures: Figures) -> dict[str, Any]:
         "families": [family for family in (*FAMILIES, "other") if family in families],
         "coverage_columns": columns_for(covered) | {"unavailable": True},
         "coverage": coverage_rows(
-            covered[:EVENTS_LISTED_MAX], shown.first_call, shown.outages.windows
+            covered[:EVENTS_LISTED_MAX], shown.first_call, shown.outages.windows, failovers
         ),
         "shards": shard_rows(shard_summaries(figures)) if covered else [],
         "failovers": [brief._replace(title=f"{FAILOVERS}: {tally_of(failovers)}")]

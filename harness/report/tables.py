@@ -17,6 +17,7 @@ from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.faults import Fault
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S, Outage
+lazy from gong.harness.timeline.failovers import Failover
 
 _FOLLOWING_MAX: Final = 10_000
 """The number of lines, of all logs together, that the page can show next to its timeline."""
@@ -66,15 +67,18 @@ def lost_rows(evidence: Mapping[str, Any], history: History, origin: float) -> l
 
 
 def coverage_rows(
-    covered: Sequence[Coverage], first_call: int, outages: Sequence[Outage] = ()
+    covered: Sequence[Coverage],
+    first_call: int,
+    outages: Sequence[Outage] = (),
+    failovers: Sequence[Failover] = (),
 ) -> list[dict[str, Any]]:
     """Return a row for each fault. `first_call` is the page's time of the first call."""
-    rows = []
-    for fault in covered:
+    rows, services_s = [], {f.number: f.first_write_s for f in failovers if f.shard is None}
+    for number, fault in enumerate(covered):
         offset = first_call + round(fault.start_s * NS_PER_S)
         cells = coverage_row(asdict(fault) | {"start_s": offset / NS_PER_S})
         named = dict(zip(COVERAGE_COLUMNS, cells, strict=True))
-        named["unavailable"] = f"{outage_during([fault], outages):.1f} s"
+        named["unavailable"] = f"{services_s.get(number) or outage_during([fault], outages):.1f} s"
         rows.append({"offset": offset, "cells": named, "moment": fault.moment})
     return rows
 

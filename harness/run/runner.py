@@ -51,11 +51,12 @@ from gong.harness.run.stored.changes import follow_branches, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.streams import stream
-from gong.harness.timeline.load import LOAD_ENDS
+from gong.harness.timeline.load import LOAD_ENDS, LOOP_GAPS
 from gong.harness.user_code import blaming_methods
 from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
+lazy from gong.harness.run.phases.loop_gaps import LoopGaps
 
 type Keep = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
 """A function that is awaited after the last phase. The cluster stays up until it returns or a signal arrives."""
@@ -267,6 +268,7 @@ class _Run:
         self._failed_restarts: list[str] = []
         self._skipped: dict[str, str] = {}
         self._progress = context.progress
+        self._gaps = LoopGaps()
         target = Target(
             cluster=tested.cluster,
             recorder=context.recorder,
@@ -295,6 +297,7 @@ class _Run:
         """Go through all phases, and then record what is known only at the end."""
         async with trio.open_nursery() as branching:
             branching.start_soon(follow_branches, self._changes, self._schedule.redraw)
+            branching.start_soon(self._gaps.watch)
             await self._all_phases()
             branching.cancel_scope.cancel()
         self._watch.end()
@@ -403,7 +406,10 @@ class _Run:
         if self._progress.phase == "loading":
             self._progress.phase = "healing"
             self._tested.stop_loading()
-            self._context.recorder.annotate("nemesis", LOAD_ENDS)
+            if gaps := self._gaps.until_now():
+                self._context.recorder.annotate("nemesis", LOAD_ENDS, {LOOP_GAPS: gaps})
+            else:
+                self._context.recorder.annotate("nemesis", LOAD_ENDS)
             self._load_s = trio.current_time() - self._progress.started_at
 
     async def _load(self, loading: trio.CancelScope) -> None:

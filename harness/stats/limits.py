@@ -8,9 +8,11 @@ from gong.harness.formatting.text import visible
 from gong.harness.stats.sources import Skipped
 from gong.harness.stats.summary import FaultSummary, Limits, Measured, Uncertain
 from gong.harness.stats.table import seconds_text
-from gong.harness.timeline.availability import KINDS, Availability, Overlong
+from gong.harness.timeline.availability import KINDS, Availability
 from gong.harness.timeline.failovers import never_failed_over, unconfirmed_delays
 from gong.harness.timeline.recoveries import Aftermath
+lazy from gong.harness.stats.outage_limit import too_busy
+lazy from gong.harness.timeline.load import overlap
 
 _Outcome = Literal["passed", "failed", "undecided"]
 _IF_REFUSED: Final = (
@@ -74,20 +76,9 @@ def _findings(history: Measured, limits: Limits) -> Iterator[tuple[_Outcome, str
 
 
 def _outages(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, str]]:
-    if late := [each for each in history.summary.failovers if each.stalled_s > limit_s]:
-        yield from (("failed", f"{each}; --max-unavailable allows {limit_s:g} s") for each in late)
-        return
-    longest: dict[str, Overlong] = {}
-    for each in history.overlong:
-        longest.setdefault(each.requests, each)
-    of_kinds = [each for each in longest.values() if each.kind and not each.shard]
-    for each in of_kinds or longest.values():
-        outage = each.outage
-        text = (
-            f"{each.requests} were unavailable for {seconds_text(outage.seconds)} s, from "
-            f"{outage.begin_s:.1f} s to {outage.end_s:.1f} s"
-        )
-        yield "failed", f"{text}; --max-unavailable allows {limit_s:g} s"
+    if history.longest_excess:
+        longest, text = history.longest_excess
+        yield "undecided" if longest.is_due_to_gaps else "failed", text
     for text in unconfirmed_delays(history.summary.failovers, limit_s):
         yield "undecided", text
     if history.possibly_overlong:
@@ -122,7 +113,7 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
             elif after.seconds > limit_s and other:
                 yield "undecided", f"{text}, but {other} may have been another fault"
             elif after.seconds > limit_s:
-                yield "failed", f"{text}; --max-recovery allows {limit_s:g} s"
+                yield _late(history, history.healed_s[number], after, limit_s, text)
             elif not after.has_ended:
                 yield "undecided", f"{text}, and then the history ended or another fault began"
         for text in _possibly_late(history, number, limit_s):
@@ -132,6 +123,15 @@ def _recoveries(history: Measured, limit_s: float) -> Iterator[tuple[_Outcome, s
             yield "undecided", f"no write succeeded for {seconds} s {since}, and {_IF_REFUSED}"
     if not is_measured:
         yield "undecided", "no request followed the end of a fault, so it shows no recovery"
+
+
+def _late(
+    history: Measured, healed_s: float, after: Aftermath, limit_s: float, text: str
+) -> tuple[_Outcome, str]:
+    gap_s = overlap(history.loop_gaps_s, healed_s, healed_s + after.seconds)
+    if after.seconds - gap_s <= limit_s:
+        return "undecided", f"{text}. {too_busy(gap_s)}"
+    return "failed", f"{text}; --max-recovery allows {limit_s:g} s"
 
 
 def _aftermaths(history: Measured, fault: int, limit_s: float) -> Iterator[tuple[str, Aftermath]]:

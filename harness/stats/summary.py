@@ -10,7 +10,7 @@ from msgspec import Struct
 from gong.checker.input.coverage import never_succeeded
 from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
-from gong.harness.timeline.availability import KINDS, Availability, Overlong, Service
+from gong.harness.timeline.availability import KINDS, Availability, Service
 from gong.harness.timeline.client_errors import error_groups
 from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.figures import Figures, Performance
@@ -24,6 +24,8 @@ from gong.harness.timeline.warnings import doubts_about, listed, routine_notes
 from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, nearest_rank
 from gong.history.errors import TruncatedFile
+lazy from gong.harness.stats.outage_limit import Excess, excesses_of, longest_of
+lazy from gong.harness.timeline.load import loop_gaps_of
 
 ANY: Final = "any"
 """Stands beside `KINDS` for the outages in which no operation of any kind succeeded."""
@@ -235,8 +237,8 @@ class Measured:
     has_sessions: bool
     most_in_flight: int | None
     plots: Plots | None
-    overlong: list[Overlong]
-    """The outages that exceed the limit."""
+    longest_excess: tuple[Excess, str] | None
+    """The longest outage that exceeds the limit, and its description."""
     possibly_overlong: str | None
     """A sentence about a period that may have exceeded it."""
     suspects: list[str]
@@ -248,6 +250,8 @@ class Measured:
     healed_s: list[float]
     """For each fault, when its healing completed, or infinity."""
     has_confirmed_fault: bool
+    loop_gaps_s: list[tuple[float, float]]
+    """The periods in which gong itself did not run."""
 
 
 def measure(
@@ -270,6 +274,7 @@ def measure(
     summary.warnings += suspects
     if limit_s and history.has_times and (text := service.without_success(limit_s)):
         summary.warnings.append(text)
+    gaps = loop_gaps_of(history)
     return Measured(
         source=source,
         run=run,
@@ -281,16 +286,23 @@ def measure(
         and any(each is not None for each in column_of(history, "session")),
         most_in_flight=figures.most_in_flight if is_compared else None,
         plots=_plots(figures) if is_plotted and history.has_times else None,
-        overlong=[*service.overlong(allowed_s)],
+        longest_excess=_longest_excess(service, allowed_s),
         possibly_overlong=service.possibly_overlong(allowed_s),
         suspects=suspects,
         by_shard=service.by_shard,
         refused_writes=service.refused_writes,
         by_kind=figures.by_kind,
         uncertain=[*_uncertain(figures)],
+        loop_gaps_s=[(_seconds(figures, a), _seconds(figures, b)) for a, b in gaps],
         healed_s=[_seconds(figures, fault.healed) for fault in figures.timeline.faults],
         has_confirmed_fault=any(not b.is_unconfirmed for b in figures.timeline.annotations.bands),
     )
+
+
+def _longest_excess(service: Service, limit_s: float) -> tuple[Excess, str] | None:
+    found = excesses_of(service, service.failovers, service.overlong(limit_s), limit_s)
+    certain = [each for each in found if not each.is_due_to_gaps]
+    return longest_of(certain or found, service.timeline, limit_s) if found else None
 
 
 def _seconds(figures: Figures, time: float) -> float:

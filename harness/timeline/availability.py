@@ -90,6 +90,8 @@ class Overlong(NamedTuple):
     outage: Outage
     is_confirmed: bool
     """Whether it is too long even without the time in which no request was sent."""
+    is_due_to_gaps: bool
+    """Whether it is too long only with the time in which gong itself did not run."""
 
     @property
     def requests(self) -> str:
@@ -217,11 +219,14 @@ class Service:
         for kind, shard, periods in self._sets():
             found = list[Overlong]()
             for each in periods:
-                start = each.confirmed_start
-                if self._seconds(start, self._end_of(each, kind, shard)) > limit_s:
+                start, end = each.confirmed_start, self._end_of(each, kind, shard)
+                if (seconds := self._seconds(start, end)) > limit_s:
                     is_confirmed = not kind or self._seconds(start, each.confirmed_end) > limit_s
-                    outages = self._outages([each.wait]).windows
-                    found += (Overlong(kind, shard, outage, is_confirmed) for outage in outages)
+                    is_due_to_gaps = seconds - self.timeline.gap_s(start, end) <= limit_s
+                    found += (
+                        Overlong(kind, shard, outage, is_confirmed, is_due_to_gaps)
+                        for outage in self._outages([each.wait]).windows
+                    )
             yield from sorted(found, key=lambda each: -each.outage.seconds)
 
     def possibly_overlong(self, limit_s: float) -> str | None:

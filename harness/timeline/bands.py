@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
+from gong.harness.timeline.load import LOOP_GAPS
 lazy from gong.harness.formatting.text import detail_text, name_text
 lazy from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
 lazy from gong.harness.timeline.results import (
@@ -31,8 +32,8 @@ NUMBERED_SHARD: Final = "#"
 KEY_SHARDS: Final = "key-shards"
 """The annotation whose value lists the keys of each shard."""
 TARGETS: Final = ("replica", "node", "target", "id", "replicas", "nodes", "targets")
-_BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares", "brief_event")
-"""The fields of a value that pair, name, classify or abridge faults, and are not shown as details."""
+_BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares", "brief_event", LOOP_GAPS)
+"""The fields of a value that only gong's own rules read, and that are not shown as details."""
 REPLICA: Final = "replica"
 """The word before the number in the name of a replica."""
 CLUSTER: Final = "cluster"

@@ -70,6 +70,8 @@ class Failover:
     after the healing does not count."""
     ended_s: float | None = None
     """When the healing began."""
+    gap_s: float = 0.0
+    """For how much of `seconds` gong itself did not run."""
 
     @property
     def has_election(self) -> bool:
@@ -210,8 +212,7 @@ class _Trial:
     def failover(self, shard: str | None) -> Failover:
         fault, until, has_keys = self._fault, self._loss.until, shard in self._parts.writes
         writes = [*self._writes(shard)] if has_keys else []
-        successors = self._timeline.successors[self._number]
-        successor = next((each for each in successors if shard in (None, each.shard)), None)
+        successor = self._timeline.successor(self._number, shard)
         seen = successor.time if successor else inf
         stopped, served = self._interruption(writes, seen)
         elected = min(seen, served)  # gong may have asked for the leader only after the healing
@@ -245,6 +246,7 @@ class _Trial:
             first_write_s=self._since_start(first_write),
             first_read_s=self._since_start(first_read),
             ended_s=self._since_start(fault.until),
+            gap_s=round(self._timeline.gap_s(fault.start, ended), 3),
         )
 
     def _since_start(self, time: float) -> float | None:

@@ -1,12 +1,17 @@
 """Find the period in which clients sent the load. Healing and the final reads come after it."""
 
+from collections.abc import Iterable
 from typing import Final, NamedTuple, Self
+
+from msgspec import ValidationError, convert
 
 lazy from gong.history import History
 lazy from gong.history.analysis import NS_PER_S, Timings
 
 LOAD_ENDS: Final = "load-ends"
 """The annotation with which a run records that its clients send no more requests."""
+LOOP_GAPS: Final = "loop_gaps"
+"""The field of that annotation with the start and the end of each period in which gong did not run."""
 
 
 class Load(NamedTuple):
@@ -29,6 +34,21 @@ class Load(NamedTuple):
     def seconds(self) -> float:
         """The length of the period."""
         return (self.end - self.start) / NS_PER_S
+
+
+def loop_gaps_of(history: History) -> list[tuple[int, int]]:
+    """Return the periods until the end of the load in which gong's own loop did not run."""
+    values = (each.value for each in history.annotations if each.f == LOAD_ENDS)
+    listed = next((each.get(LOOP_GAPS) for each in values if isinstance(each, dict)), None)
+    try:
+        return convert(listed or [], list[tuple[int, int]])
+    except ValidationError:  # an annotation may have any value, so this one is not gong's
+        return []
+
+
+def overlap(gaps: Iterable[tuple[float, float]], start: float, end: float) -> float:
+    """Return how much of a period these gaps cover."""
+    return sum(max(min(right, end) - max(left, start), 0) for left, right in gaps)
 
 
 def load_of(history: History, timings: Timings) -> Load:

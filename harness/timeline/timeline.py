@@ -8,10 +8,10 @@ lazy from gong.harness.timeline.access import Access, Accesses
 lazy from gong.harness.timeline.bands import Faults, Leader, Mark
 lazy from gong.harness.timeline.coverage import Coverage, coverage_of, successors_of
 lazy from gong.harness.timeline.faults import Fault, annotations_of, faults_of
-lazy from gong.harness.timeline.load import LOAD_ENDS
+lazy from gong.harness.timeline.load import LOAD_ENDS, loop_gaps_of, overlap
 lazy from gong.harness.timeline.successes import Successes, classified, names_of
 lazy from gong.history import History, Outcome
-lazy from gong.history.analysis import Timings
+lazy from gong.history.analysis import NS_PER_S, Timings
 
 
 class Timeline:
@@ -89,9 +89,21 @@ class Timeline:
         """For each fault, the nodes that took the lead. Its coverage and its failover both use them."""
         return successors_of(self.faults, self.leaders, self._writes)
 
+    def successor(self, fault: int, shard: str | None) -> Leader | None:
+        """Return the first successor after the fault with this number, in one shard or in any."""
+        return next((each for each in self.successors[fault] if shard in (None, each.shard)), None)
+
     @cached_property
     def _writes(self) -> Successes:
         return self.successes({Access.WRITE, Access.UNKNOWN})
+
+    def gap_s(self, start: float, end: float) -> float:
+        """Return for how many seconds of a period gong's own loop did not run."""
+        return overlap(self._loop_gaps, start, end) / NS_PER_S
+
+    @cached_property
+    def _loop_gaps(self) -> list[tuple[int, int]]:
+        return loop_gaps_of(self.history)
 
     @cached_property
     def repeated_outages_at(self) -> float:

@@ -239,6 +239,8 @@ class Kind(StrEnum):
     """A search of replicas has not tested a crash, a partition or a restart of all nodes."""
     INCOMPLETE_ROUNDS = "incomplete rounds", _RUN
     """A search has not completed the rounds that you asked for."""
+    BUSY_MACHINE = "busy machine", _RUN
+    """An outage or a stall exceeds its limit only with the time in which gong itself did not run."""
     REPLAY_DIVERGED = "replay diverged", _RUN
     """A replay has differed from its run."""
 

@@ -2,7 +2,7 @@
 //
 // The fragment is `#counterexample`, or a query such as `#from=1.5&to=2&key=k3&op=17`. Times are
 // seconds, or steps in a history without times. Values that the page does not know are ignored.
-// Without a fragment, a page opens on its counterexample.
+// Without a fragment, a page opens on its counterexample, or on the outage that has decided its run.
 
 const TIME_UNIT = hasClock ? 1e9 : 1;
 const address = { known: "", timer: 0 };
@@ -11,7 +11,7 @@ function viewAsQuery() {
   const query = new URLSearchParams();
   const isZoomed = view.from > EXTENT.from || view.to < EXTENT.to;
   // A link with only `op` zooms to the operation, and so does not keep the view.
-  if (isZoomed || focus.selected >= 0 || data.excerpt.period || counterexample.length) {
+  if (isZoomed || focus.selected >= 0 || data.excerpt.period || counterexample.length || data.opening) {
     const digits = Math.max(Math.ceil(Math.log10((1e4 * TIME_UNIT) / (view.to - view.from))), 0);
     for (const end of ["from", "to"]) query.set(end, Number((view[end] / TIME_UNIT).toFixed(digits)));
   }
@@ -43,7 +43,10 @@ function followAddress() {
   if (location.hash === "#counterexample") showCounterexample();
   else showQuery(new URLSearchParams(location.hash.slice(1)));
   // The verdict stays on the screen. An excerpt opens on the part that the user has asked for.
-  if (!location.hash && !data.excerpt.period && !data.excerpt.key) showCounterexample({ reveal: false });
+  if (!location.hash && !data.excerpt.period && !data.excerpt.key) {
+    if (data.opening) showTime((data.opening[0] + data.opening[1]) / 2, 2 * (data.opening[1] - data.opening[0]));
+    else showCounterexample({ reveal: false });
+  }
   address.known = viewAsQuery();
 }
 

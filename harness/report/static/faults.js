@@ -31,7 +31,7 @@ function faultRows() {
     ...emptyRow(shards.length > 1 && shard ? nameOf(shard) : "leader"),
     leaders: data.leaders.filter((leader) => leader.shard === shard),
   }));
-  const labelOf = (kind) => (kind.startsWith("shard ") ? `${kind} down` : `${kind} unavailable`);
+  const labelOf = (kind) => (kind === "failover" ? kind : `${kind} ${kind.startsWith("shard ") ? "down" : "unavailable"}`);
   const outages = Object.entries(data.outages).map(([kind, periods]) => ({ ...emptyRow(labelOf(kind)), periods }));
   return outages.concat(leaders, ...byName.values());
 }

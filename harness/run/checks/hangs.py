@@ -86,7 +86,7 @@ def calm_since(faults: Sequence[Fault], time: float) -> float:
 def hung_requests(
     service: Service, faults: Sequence[Fault], until: float = inf
 ) -> dict[str, list[Operation]]:
-    """Return the timeouts of each operation that neither a fault nor a slow start explains."""
+    """Return the timeouts of each operation that no fault, slow start or pause of gong explains."""
     unknown = (
         each for each in service.responses.failures.values() if each.outcome is Outcome.UNKNOWN
     )
@@ -96,7 +96,9 @@ def hung_requests(
         start, end = each.call_time, each.return_time or each.call_time
         calm_from = calm_since(faults, end)
         was_serving = service.serves_within(calm_from, end)
-        if start >= calm_from and was_serving and end - start >= _WAITED_MIN_S * NS_PER_S:
+        waited_s = (end - start) / NS_PER_S
+        is_due_to_gaps = 2 * service.timeline.gap_s(start, end) > waited_s
+        if start >= calm_from and was_serving and waited_s >= _WAITED_MIN_S and not is_due_to_gaps:
             hung.setdefault(each.f, []).append(each)
     return hung
 

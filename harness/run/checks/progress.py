@@ -26,6 +26,7 @@ from gong.harness.timeline.failovers import Failover, unconfirmed_delays
 from gong.harness.timeline.faults import CLIENTS, Fault
 from gong.harness.timeline.successes import operations_at
 from gong.history.analysis import NS_PER_MS, NS_PER_S
+lazy from gong.harness.stats.outage_limit import too_busy
 
 _KIND: Final = Kind.NO_PROGRESS
 PROMISE: Final = "the promise of progress"
@@ -63,7 +64,8 @@ def check_progress(run: EndedRun) -> list[Finding | Row]:
     periods = [*_periods(run)] if timings.calls else []
     too_early = [timeline.faults[each.number] for each in failovers if each.absent]
     periods = [period for period in periods if not any(f in too_early for f in period.faults)]
-    if promised_s and (late := next(_late_failovers(run, periods, promised_s), None)):
+    late_ones = [*_late_failovers(run, periods, promised_s)] if promised_s else []
+    if late := next((each for each in late_ones if each.stalled_s - each.gap_s > bound_s), None):
         end = timeline.faults[late.number].start + late.seconds * NS_PER_S
         text = f"no progress: {late}; the promise is {promised_s:g} s"
         return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end - NS_PER_MS))]
@@ -71,7 +73,8 @@ def check_progress(run: EndedRun) -> list[Finding | Row]:
         slow = [timeline.faults[f.number] for f in failovers if _explains_stall(f, bound_s)]
         periods = [each for each in periods if each.faults[0] not in slow]
     holds = [*_holds(run)] if timings.calls else []
-    if found := _first_stall(run, [*periods, *holds], bound_s):
+    found = _first_stall(run, [*periods, *holds], bound_s)
+    if found and not _is_due_to_gaps(run, *found, bound_s):
         stall, end = _describe(run, *found), found[1].end
         if promised_s is None:
             advice = (
@@ -82,6 +85,10 @@ def check_progress(run: EndedRun) -> list[Finding | Row]:
             return [Finding(Level.SUSPECT, text, UNLESS_FAILED, kind=_KIND, time=time)]
         text = f"{stall}; the promise is {bound_s:g} s"
         return [Finding(Level.FAILURE, text, kind=_KIND, time=int(end) - 1)]
+    if late_ones:
+        return [_too_busy(f"no progress: {late_ones[0]}", late_ones[0].gap_s)]
+    if found:
+        return [_too_busy(_describe(run, *found), timeline.gap_s(found[1].start, found[1].end))]
     # The time limit may have ended a hold after the bound, but within its grace.
     unfinished = [replace(each, grace_s=0) for each in holds if each.is_cut_short]
     if found := _first_stall(run, unfinished, bound_s):
@@ -101,11 +108,26 @@ def _first_stall(
     run: EndedRun, periods: Sequence[_Period], bound_s: float
 ) -> tuple[_Period, Stall] | None:
     """A refusal that the model predicts is no sign of a stall, but it is costly to find out."""
-    found = next(_stalls(run, Service(run.timeline), periods, bound_s), None) if periods else None
+
+    def first(service: Service) -> tuple[_Period, Stall] | None:
+        stalls = _stalls(run, service, periods, bound_s)
+        return min(stalls, key=lambda each: _is_due_to_gaps(run, *each, bound_s), default=None)
+
+    found = first(Service(run.timeline)) if periods else None
     if found and (predictions := predictions_of(run.test.own_workload, run.history, run.verdict)):
-        service = Service(run.timeline, is_predicted=predictions.is_predicted)
-        return next(_stalls(run, service, periods, bound_s), None)
+        return first(Service(run.timeline, is_predicted=predictions.is_predicted))
     return found
+
+
+def _is_due_to_gaps(run: EndedRun, period: _Period, stall: Stall, bound_s: float) -> bool:
+    """Return whether a stall exceeds the bound only with the time in which gong did not run."""
+    gap_s = run.timeline.gap_s(stall.start, stall.end)
+    return (stall.end - stall.start) / NS_PER_S - gap_s <= bound_s + period.grace_s
+
+
+def _too_busy(text: str, gap_s: float) -> Finding:
+    text = f"{text}. {too_busy(gap_s)}"
+    return Finding(Level.INCONCLUSIVE, text, UNLESS_FAILED, kind=Kind.BUSY_MACHINE)
 
 
 def _describe(run: EndedRun, period: _Period, stall: Stall) -> str:

@@ -1,6 +1,6 @@
 """Check that the run reached its end, and that the servers stayed up and available."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final
 
@@ -8,14 +8,18 @@ from gong.findings import IF_FAILED, UNLESS_FAILED, Finding, Kind, Level
 from gong.harness.run.checks.final_reads import predicted_reads
 from gong.harness.run.checks.findings import EndedRun, findings, hints
 from gong.harness.run.checks.refusals import IF_LIMITED, has_own_operations, predictions_of
-from gong.harness.timeline.availability import Overlong, Service
-from gong.harness.timeline.failovers import Failover, unconfirmed_delays
+from gong.harness.timeline.availability import Service
+from gong.harness.timeline.failovers import unconfirmed_delays
 from gong.harness.timeline.suspects import describe
 from gong.history import Outcome
 from gong.history.analysis import NS_PER_S
+lazy from gong.harness.stats.outage_limit import Excess, excesses_of, longest_of
 
 _BUSY_MIN_S: Final = 5.0
 """A server that recovers may compute for a few seconds."""
+_IF_CORRECT: Final = (
+    ". If the errors were correct responses, give the workload a model that predicts them"
+)
 
 
 def check_completion(run: EndedRun) -> Iterator[Finding]:
@@ -119,7 +123,7 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
     limit_s, service = run.options.max_unavailable_s, run.figures.service
     if limit_s is None:
         return
-    late = [_late(each, run, limit_s) for each in service.failovers if each.stalled_s > limit_s]
+    failovers = service.failovers
     is_long = any(service.overlong(limit_s)) or service.possibly_overlong(limit_s)
     is_suspect = is_long or service.suspects(under_faults_s=limit_s)
     workload = run.test.own_workload
@@ -131,12 +135,10 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
             is_predicted=predictions.is_predicted,
         )
     overlong = (each for each in service.overlong(limit_s) if each.is_confirmed)
-    found = [*late, *(_unavailable(each, run, limit_s) for each in overlong)]
-    # A known failure may excuse one outage and not another. Otherwise, the worst says enough.
-    yield from found if run.options.known_failures else found[:1]
-    if found:
+    if excesses := excesses_of(service, failovers, overlong, limit_s):
+        yield from _unavailable(excesses, run, limit_s)
         return
-    doubts = [service.without_success(limit_s), *unconfirmed_delays(service.failovers, limit_s)]
+    doubts = [service.without_success(limit_s), *unconfirmed_delays(failovers, limit_s)]
     doubts.append(service.possibly_overlong(limit_s))
     yield from findings(Level.INCONCLUSIVE, doubts, UNLESS_FAILED, kind=Kind.UNAVAILABLE)
     if is_suspect:  # without their shards, it is unknown whether these keys exceed the limit
@@ -151,29 +153,33 @@ def _may_be_refused(run: EndedRun) -> bool:
     return has_own_operations(run.test.own_workload) or "acquire" in run.timeline.names
 
 
-def _late(failover: Failover, run: EndedRun, limit_s: float) -> Finding:
-    text = f"unavailable: {failover}; --max-unavailable allows {limit_s:g} s"
-    since = int(run.timeline.faults[failover.number].start)
-    exceeded = since + int(limit_s * NS_PER_S)
-    return Finding(Level.FAILURE, text, kind=Kind.UNAVAILABLE, time=exceeded, since=since)
+def _unavailable(excesses: Sequence[Excess], run: EndedRun, limit_s: float) -> Iterator[Finding]:
+    """A known failure may excuse one outage and not another. Otherwise, the worst says enough."""
+    may_be_refused = _may_be_refused(run)
 
+    def level_of(excess: Excess) -> Level:
+        if excess.is_due_to_gaps:
+            return Level.INCONCLUSIVE
+        return Level.SUSPECT if excess.is_of_kind and may_be_refused else Level.FAILURE
 
-def _unavailable(found: Overlong, run: EndedRun, limit_s: float) -> Finding:
-    outage = found.outage
-    what = f"{found.requests} were not served" if found.kind else "no operation succeeded"
-    text = (
-        f"unavailable: {what} for {outage.seconds:.2f} s, starting at {outage.begin_s:.1f} s; "
-        f"--max-unavailable allows {limit_s:g} s"
-    )
-    level = Level.FAILURE
-    if found.kind and _may_be_refused(run):
-        level = Level.SUSPECT
-        text += (
-            ". If the errors were correct responses, give the workload a model that predicts them"
+    if run.options.known_failures:
+        described = [(each, each.describe(run.timeline, limit_s)) for each in excesses]
+    else:
+        rank = min(level_of(each).rank for each in excesses)
+        worst = [each for each in excesses if level_of(each).rank == rank]
+        described = [longest_of(worst, run.timeline, limit_s)]
+    found = {}
+    for excess, text in described:
+        level, since = level_of(excess), int(excess.start)
+        advice = _IF_CORRECT if level is Level.SUSPECT else ""
+        found[level, text] = Finding(
+            level,
+            f"unavailable: {text}{advice}",
+            kind=Kind.BUSY_MACHINE if excess.is_due_to_gaps else Kind.UNAVAILABLE,
+            time=since + int(limit_s * NS_PER_S),
+            since=since,
         )
-    since = int(run.figures.load.start + outage.begin_s * NS_PER_S)
-    exceeded = since + int(limit_s * NS_PER_S)
-    return Finding(level, text, kind=Kind.UNAVAILABLE, time=exceeded, since=since)
+    yield from found.values()
 
 
 def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:

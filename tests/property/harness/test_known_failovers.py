@@ -6,6 +6,7 @@ from math import inf
 import pytest
 
 from gong.harness.stats.failovers import failover_table
+from gong.harness.stats.outage_limit import excesses_of, longest_of
 from gong.harness.stats.summary import fault_summaries
 from gong.harness.stats.table import seconds_text
 from gong.harness.timeline.figures import Figures
@@ -88,6 +89,18 @@ def test_all_views_show_the_same_failover_under_any_load():
             for outage in each.outages.windows:
                 if outage.begin_s < failover.start_s + (times[kind] or 0) - ROUNDING_S:
                     assert outage.seconds <= times[kind] + ROUNDING_S, scenario
+
+
+def test_a_limit_that_a_failover_exceeds_shows_its_time():
+    choices = DENSE | {"is_restarted_late": (True,), "outage_s": (1.05, 3), "symptom": ("refused",)}
+    for scenario, _, figures, failover in crashes(20, **choices):
+        service = figures.service
+        found = excesses_of(service, [failover], service.overlong(0.5), 0.5)
+        text = longest_of(found, figures.timeline, 0.5)[1]
+        limit_s = max(failover.first_write_s, failover.first_read_s) + ROUNDING_S
+        assert failover.first_read_s > failover.seconds + 0.1 or str(failover) in text, scenario
+        assert "No other outage" in text, scenario
+        assert excesses_of(service, [failover], service.overlong(limit_s), limit_s) == []
 
 
 def test_writes_without_a_change_of_leader_are_no_failover():

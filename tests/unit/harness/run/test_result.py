@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import astuple, replace
+from itertools import zip_longest
 
 import pytest
 from click.testing import CliRunner
@@ -15,6 +16,9 @@ from gong.harness.planning.options import RunOptions
 from gong.harness.report import write_run_report
 from gong.harness.run.observations import Observed
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.stats.limits import judge
+from gong.harness.stats.sources import Source
+from gong.harness.stats.summary import Limits, measure
 from gong.harness.timeline.client_errors import Tracebacks, pattern
 from gong.harness.timeline.timeline import Timeline
 from gong.history import load
@@ -212,6 +216,53 @@ def test_a_long_outage_fails_the_run(run, limit_s, outcome):
         assert summary_of(result).startswith(
             "FAILED: unavailable: no operation succeeded for 3.00 s"
         )
+
+
+def with_outages(run, *lengths_s, gaps_s=()):
+    """Each outage has its own pause of n1, and gong does not run for the first `gaps_s` of it."""
+    gaps = []
+    for number, (length_s, gap_s) in enumerate(zip_longest(lengths_s, gaps_s, fillvalue=0), 1):
+        run.wait(1)
+        run.get(0)
+        run.mark("pause", node="n1", starts=number)
+        run.fail("refused")
+        gaps += [(run.now, run.now + gap_s * 10**9)] if gap_s else []
+        run.wait(length_s)
+        run.get(0)
+        run.mark("resume", node="n1", ends=number)
+    run.mark("load-ends", loop_gaps=gaps)
+    run.mark("heal")
+    run.get(0)
+    return result_of(run, max_unavailable_s=2)[0]
+
+
+def test_a_failure_names_the_longest_outage_and_counts_the_others(run):
+    result = with_outages(run, 3, 1, 5, 4)
+    assert result["reason"] == (
+        "unavailable: no operation succeeded for 5.00 s, starting at 7.0 s, during pause on n1; "
+        "--max-unavailable allows 2 s. This was the longest outage, and 2 others exceeded the limit too"
+    )
+    assert "The data was consistent" in summary_of(result)
+
+
+@pytest.mark.parametrize(
+    ("lengths_s", "gaps_s", "outcome", "words"),
+    [
+        ((5,), (4,), "undecided", "too busy to tell: gong itself did not run for 4.00 s"),
+        ((5,), (2,), "failed", "for 5.00 s"),
+        ((5, 3), (4,), "failed", "for 3.00 s"),
+        ((1, 3), (1,), "failed", "for 3.00 s"),
+    ],
+)
+def test_only_the_gaps_of_gong_within_an_outage_are_discounted(
+    run, lengths_s, gaps_s, outcome, words
+):
+    result = with_outages(run, *lengths_s, gaps_s=gaps_s)
+    assert (result["outcome"], words in result["reason"]) == (outcome, True)
+    history, limits = load(run.history), Limits(2)
+    found = measure(Source(name=""), history, is_compared=False, is_plotted=False, limits=limits)
+    judged = judge([found], [], limits)
+    assert (judged.outcome, words in judged.reasons[0]) == (outcome, True)
 
 
 def test_requests_that_reach_only_a_dead_node_leave_a_limit_undecided(run):

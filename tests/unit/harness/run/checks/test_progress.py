@@ -53,6 +53,9 @@ def findings(tmp_path):
                         recorder.fail(request, "no leader")
                     else:
                         recorder.ok(request, second)
+            if "gap_s" in header:
+                gap = [3 * 10**9, (3 + header["gap_s"]) * 10**9]
+                recorder.annotate("nemesis", "load-ends", {"loop_gaps": [gap]})
         options = RunOptions(progress_within_s=promised_s)
         history = load(path)
         run = SimpleNamespace(
@@ -79,6 +82,13 @@ def findings(tmp_path):
         )
 
     return check
+
+
+def test_a_stall_that_is_too_long_only_with_a_gap_of_gong_is_undecided(findings):
+    assert findings(KILL, gap_s=4).failures
+    found = findings(KILL, gap_s=14)
+    assert not found.failures
+    assert "The machine was too busy" in found.gaps[0]
 
 
 @pytest.mark.parametrize(
