@@ -1,14 +1,15 @@
 """Time each command, format, kind of model and Python call, and list the slowest first.
 
-    python -m benchmarks.interfaces [--size 1000 ...] [--only REGEX] [--seed N] [--against COMMIT]
+    python -m benchmarks.interfaces [--size 1000 ...] [--only REGEX] [--seed N] [--now COMMIT] [--against COMMIT]
 
 A time is the CPU time of a whole process. The *floor* is the time that Python needs to decode the row's history with
 `json`. *Growth* is the factor for a tenfold input, between the last two sizes that ran. It leaves out the start of the
 process, which is the row's time for a valid history of 100 operations. A row skips the sizes at which linear growth would
-take it past `--longest`.
+take it past `--longest`. A row that reads no history runs at the first size only.
 
-`--against` installs an earlier commit into `build/against`, and runs it on the same files. It also takes the path of a
-Python interpreter that has gong. A cell says so if a command reaches the limit, or ends with an unexpected status.
+The commit `--now`, by default HEAD, is installed from a wheel into `build/against`, because an editable installation hides
+some costs. `--against` installs an earlier commit too, and runs it on the same files. Both also take the path of a Python
+interpreter that has gong and pytest, such as `.venv/bin/python` for changes that are not committed. A cell says so if a command reaches the limit, or ends with an unexpected status.
 """
 
 import argparse
@@ -25,10 +26,15 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
+import click
+from msgspec.structs import replace
+
 from benchmarks.built_in_models import grid_histories, models, transactions
 from benchmarks.custom_models.plain_histories import write
 from benchmarks.everyday import classes, histories, steps
 from benchmarks.tables import add_write_option, format_table, write_table
+from gong.harness.cli import group
+from gong.history import Operation
 from gong.history.formats.saving import save
 
 _TITLE: Final = "Interface"
@@ -61,6 +67,24 @@ for number in range(sum(1 for _ in open(sys.argv[1])) // 2):
     recording.object[number % 50] = number
     recording.object.get(number % 50)
 """
+_STORE: Final = """
+import gong, sys
+class Store:
+    def __init__(self): self.data = dict()
+    def put(self, name, value): self.data[name] = value
+    def get(self, name): return self.data.get(name)
+def recorded(calls):
+    recording = gong.record(Store(), Store)
+    for number in range(calls // 2):
+        recording.object.put(number % 50, number)
+        recording.object.get(number % 47)
+    return recording
+"""
+_RECORD_CLASS: Final = f"{_STORE}recording = recorded(sum(1 for _ in open(sys.argv[1])))\n"
+_TEST: Final = f"{_STORE}def test(): gong.assert_linearizable(recorded(2), gong.model_of(Store))\n"
+
+_INITIAL: Final = 7
+"""No operation of a register with few values writes this one."""
 
 _Write = Callable[[Path, int, int, bool], None]
 """Writes JSON lines to a path, given the size, the seed, and whether the history has a violation."""
@@ -80,6 +104,7 @@ class Row(NamedTuple):
     """Whether its status is 1 for a violation. Otherwise only the valid history is used."""
     accepted: Sequence[str] = ()
     """Flags that accept a doubt. An earlier commit may not know them, and runs without."""
+    reads_history: bool = True
 
 
 class Measured(NamedTuple):
@@ -95,6 +120,20 @@ def _of_grid(model: str, path: Path, size: int, seed: int, is_wrong: bool) -> No
     flaw = "altered" if is_wrong else "valid"
     cell = grid_histories.Cell(model, 20, size + seed, "distinct", 0.0 if is_wrong else 0.02, flaw)
     write(grid_histories.history_of(cell, 50 if model in ("kv", "register") else None), path)
+
+
+def _from_initial(model: str, path: Path, size: int, seed: int, is_wrong: bool) -> None:
+    """Write the history of one register or counter that begins with `_INITIAL`."""
+
+    def shifted(one: Operation) -> Operation:
+        if one.f != "read" or (model == "register" and one.output is not None):
+            return one
+        return replace(one, output=(one.output or 0) + _INITIAL)
+
+    cell = grid_histories.Cell(
+        model, 5, size + seed, "few", 0.0, "altered" if is_wrong else "valid"
+    )
+    write([*map(shifted, grid_histories.history_of(cell, 1))], path)
 
 
 def _of_workload(model: str, path: Path, size: int, seed: int, is_wrong: bool) -> None:
@@ -116,6 +155,7 @@ _HISTORIES: Final[dict[str, _Write]] = {
     **{name: partial(_of_grid, name) for name in grid_histories.OBJECTS},
     **{name: partial(_of_workload, name) for name in models.MODELS},
     **{kind.__name__: partial(_of_class, kind) for kind in (classes.Map, classes.Register)},
+    **{f"{name} initial": partial(_from_initial, name) for name in ("register", "counter")},
     "txn-list-append": _of_transactions,
 }
 
@@ -142,7 +182,16 @@ def rows() -> Iterator[Row]:
         yield from _commands(model)
     fields = "--field f=f --field value=value --field call=call --field return=return"
     yield Row("check --field", "register", _gong(f"check {{}}.jsonl --model register {fields}"))
+    for model in ("register", "counter"):
+        command = _gong(f"check {{}}.jsonl --model {model} --initial {_INITIAL}")
+        yield Row(f"check --initial, {model}", f"{model} initial", command)
+    yield from _calls()
+    yield from _starts()
+
+
+def _calls() -> Iterator[Row]:
     model = "gong.checker.find_model('register')"
+    check_class = "assert gong.check(recording, gong.model_of(Store))"
     store = "gong.checker.find_model('kv')"
     for name, program, has_verdict in (
         ("gong.load", _LOAD, False),
@@ -150,10 +199,24 @@ def rows() -> Iterator[Row]:
         ("gong.assert_linearizable", f"{_LOAD}gong.assert_linearizable(history, {model})", True),
         ("gong.record", _RECORD, False),
         ("gong.record, gong.check", f"{_RECORD}assert gong.check(recording, {store})", False),
+        ("gong.record, class", _RECORD_CLASS, False),
+        ("gong.record, gong.check, class", f"{_RECORD_CLASS}{check_class}", False),
     ):
         yield Row(
             name, "register", ["-c", f"import gong.checker\n{program}", "{}.jsonl"], (), has_verdict
         )
+
+
+def _starts() -> Iterator[Row]:
+    """Yield the rows whose time is that of their start."""
+    start = partial(Row, history="register", has_verdict=False, reads_history=False)
+    commands = group.list_commands(click.Context(group))
+    for words in (*(f"{name} -h" for name in commands), "kv get -h", "list models"):
+        yield start(words, command=_gong(words))
+    # Without new bytecode, each run is like the first one after the installation.
+    pytest = ["-B", "-m", "pytest", "-p", "no:cacheprovider", "-c", os.devnull, "--noconftest"]
+    before = ["-c", f"open('test_store.py', 'w').write({_TEST!r})"]
+    yield start("pytest, fresh wheel", command=[*pytest, "test_store.py"], before=before)
 
 
 def _commands(model: str) -> Iterator[Row]:
@@ -195,7 +258,7 @@ def measure(python: str, command: Sequence[str], stem: Path, limit_s: int) -> Me
 
 
 def python_of(against: str) -> str:
-    """Return the interpreter of an earlier commit, which is installed when it is first needed."""
+    """Return the interpreter of a commit, which is installed when it is first needed."""
     if Path(against).is_file():
         return str(Path(against).absolute())
     git = ["git", "-C", str(_REPOSITORY)]
@@ -209,7 +272,7 @@ def python_of(against: str) -> str:
                 [*git, "archive", "--output", f"{source}/source.tar", commit],
                 ["tar", "-xf", f"{source}/source.tar", "-C", source],
                 [sys.executable, "-m", "venv", str(folder)],
-                [python, "-m", "pip", "install", "--quiet", source],
+                [python, "-m", "pip", "install", "--quiet", source, "pytest"],
             ):
                 subprocess.run(command, check=True)  # noqa: S603 - the user's choice
         done.touch()
@@ -220,6 +283,7 @@ class _Bench:
     def __init__(self, folder: Path, options: argparse.Namespace) -> None:
         self._folder, self._options = folder.absolute(), options
         self._folder.mkdir(parents=True, exist_ok=True)
+        self._now = python_of(options.now)
         self._earlier = options.against and python_of(options.against)
         self._floor = cache(self._floor_of)
 
@@ -243,7 +307,7 @@ class _Bench:
     def _run(self, python: str, row: Row, stem: Path, *, is_timed: bool = True) -> Measured:
         if row.before:
             self._measure(python, row.before, stem)
-        accepted = row.accepted if python == sys.executable else ()
+        accepted = row.accepted if python == self._now else ()
         run = partial(self._measure, python, [*row.command, *accepted], stem)
         first = run()
         if not is_timed or first.cpu_s > _SHORT_S:
@@ -253,21 +317,21 @@ class _Bench:
     def cells(self, row: Row, *, is_wrong: bool) -> tuple[float, list[str]]:
         """Return the ratio to the floor at the largest size that ran, and the row of the table."""
         stem = self._history(row.history, _WARM_UP, is_wrong=is_wrong)
-        for python in filter(None, (sys.executable, self._earlier)):
+        for python in filter(None, (self._now, self._earlier)):
             self._run(python, row, stem, is_timed=False)
         tiny = self._history(row.history, _TINY, is_wrong=False)
-        start_s = self._run(sys.executable, row, tiny).cpu_s
+        start_s = self._run(self._now, row, tiny).cpu_s
         found: dict[int, Measured] = {}
-        for size in self._options.size:
+        for size in self._options.size[: None if row.reads_history else 1]:
             if len(found) > 1 and _expected_s(found, start_s, size) > self._options.longest:
                 break
             stem = self._history(row.history, size, is_wrong=is_wrong)
-            found[size] = self._run(sys.executable, row, stem)
+            found[size] = self._run(self._now, row, stem)
         last = found[max(found)]
         ratio = last.cpu_s / self._floor(stem)
         cells = [f"{row.name}, violation" if is_wrong else row.name]
         cells += [_cell(one, is_wrong=is_wrong) for one in found.values()]
-        cells += ["skipped"] * (len(self._options.size) - len(found))
+        cells += ["skipped" if row.reads_history else ""] * (len(self._options.size) - len(found))
         cells += [f"{ratio:.1f}", _growth(found, start_s), f"{last.peak_mb:,.0f} MB"]
         if self._earlier:
             earlier = self._run(self._earlier, row, stem)
@@ -308,6 +372,7 @@ def main() -> None:
     parser.add_argument("--limit", type=int, default=120, help="CPU seconds for each command")
     parser.add_argument("--longest", type=int, default=30, help="expected CPU seconds of a size")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="for reusing the histories")
+    parser.add_argument("--now", default="HEAD", metavar="COMMIT")
     parser.add_argument("--against", metavar="COMMIT")
     add_write_option(parser, _TITLE)
     options = parser.parse_args()
