@@ -17,6 +17,7 @@ from gong.harness.report.linearization import source_of_run
 from gong.harness.report.lists import REPORT, list_above
 from gong.harness.report.page import Subject, render, table_block
 from gong.harness.report.stored import check_command
+from gong.harness.stats.sources import system_of
 from gong.harness.timeline.client_errors import TRACEBACKS_FILE
 from gong.history.errors import HistoryError
 from gong.history.files.directories import HISTORY_NAMES, history_in
@@ -215,10 +216,7 @@ def _subtitle(history: History, options: Mapping[str, Any]) -> str:
     is_own = known.get("system", "gong") == "gong"
     # The options always have a protocol, but it applies only to gong's own store.
     workload = None if known.get("workload") == "custom" else known.get("workload")
-    system, test = known.get("system"), known.get("test")
-    if str(system).startswith("gong.") and isinstance(test, str) and not test.startswith("<"):
-        system = Path(test).name.removesuffix(":test")  # a class of gong's says less than this
-    words = [system, known.get("protocol") if is_own else None, workload]
+    words = [system_of(known), known.get("protocol") if is_own else None, workload]
     for name, noun in (("replicas", "replica" if is_own else "node"), ("clients", "client")):
         count = known.get(name)
         if isinstance(count, int):

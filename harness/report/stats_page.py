@@ -12,11 +12,18 @@ from markupsafe import Markup
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.assembly import asset, content_hash, template, write_page
 from gong.harness.report.stats_plots import WIDTH, Plot, colour, dot_plot, latency_plot, rate_plot
-from gong.harness.stats.comparison import RUNS_SHOWN_MAX, Group, with_single_runs
+from gong.harness.stats.comparison import (
+    RUNS_SHOWN_MAX,
+    Group,
+    faults_on_leaders,
+    title_of,
+    with_single_runs,
+)
 from gong.harness.stats.summary import Measured
 from gong.harness.stats.table import Table, seconds_text
 from gong.harness.stats.tables import (
     HEADINGS,
+    RUNS,
     difference_of,
     headline,
     tables_of_groups,
@@ -53,9 +60,10 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
     rates = (max(r) for each in timed if each.plots for r in each.plots.rates.values())
     draw = partial(rate_plot, seconds=seconds, rate=max(rates, default=0))
     is_single = len(histories) == 1
+    tables = [] if is_single else tables_of_groups(groups)
     style = asset("page.css") + asset("stats.css")
     page = template("stats.html").render(
-        title=groups[0].name if len(groups) == 1 else f"{len(histories):,} histories",
+        title=groups[0].name if is_single else title_of(groups),
         is_single=is_single,
         difference=difference_of(groups),
         caveats=caveats,
@@ -65,7 +73,8 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
             for note in each.summary.warnings
         ],
         plots=[*filter(None, [*([] if is_single else _dot_plots(rows)), latency_plot(rows)])],
-        tables=[] if is_single else tables_of_groups(groups),
+        runs=[each for each in tables if each.title == RUNS],
+        tables=[each for each in tables if each.title != RUNS],
         groups=[
             (
                 group,
@@ -83,31 +92,36 @@ def write_stats_page(path: Path, groups: Sequence[Group], caveats: Sequence[str]
 
 
 def _dot_plots(groups: Sequence[Group]) -> list[Plot | None]:
-    def recoveries(kind: str, group: Group) -> list[float]:
-        return group.recoveries(kind).seconds
-
-    def remark(kind: str, group: Group) -> str:
-        found = group.recoveries(kind)
-        if found.without_end:
-            return f"{found.without_end:,} without an end"
-        return "" if found.seconds else "no outage" if found.measured else "no fault met requests"
-
+    """Each kind of fault on a leader has its own plots of recoveries, and the other kinds share theirs."""
+    on_leaders = faults_on_leaders(groups)
+    kinds = {f" after {fault}": {fault} for fault in on_leaders}
+    others = {fault for group in groups for fault in group.faults()}.difference(on_leaders)
+    kinds[" after other faults" if on_leaders else ""] = others
     return [
         *(
             dot_plot(title, groups, partial(Group.values, measure=name), HEADINGS[name][1])
             for name, title in _DOT_PLOTS.items()
         ),
         *(
-            dot_plot(
-                f"Recovery of {kind}, s",
-                groups,
-                partial(recoveries, kind),
-                seconds_text,
-                partial(remark, kind),
-            )
+            _recovery_plot(f"Recovery of {kind}{after}, s", groups, kind, faults)
+            for after, faults in kinds.items()
             for kind in KINDS
         ),
     ]
+
+
+def _recovery_plot(title: str, groups: Sequence[Group], kind: str, faults: set[str]) -> Plot | None:
+    def remark(group: Group) -> str:
+        found = group.recoveries(kind, faults)
+        if faults.isdisjoint(group.faults()):
+            return "no such fault"
+        if found.without_end:
+            return f"{found.without_end:,} without an end"
+        return "" if found.seconds else "no outage" if found.measured else "no fault met requests"
+
+    return dot_plot(
+        title, groups, lambda group: group.recoveries(kind, faults).seconds, seconds_text, remark
+    )
 
 
 def _card(history: Measured, plot: Plot | None, page: Path) -> _Card:

@@ -1,7 +1,7 @@
 """Group the histories that differ only in their seeds, and say what makes groups hard to compare."""
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from pathlib import Path
@@ -9,6 +9,7 @@ from statistics import median
 from typing import Any, Final, NamedTuple
 
 from gong.harness.formatting.text import name_text, visible
+from gong.harness.stats.sources import system_of
 from gong.harness.stats.summary import Measured, Summary
 from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.failovers import Failover
@@ -100,21 +101,27 @@ class Group:
         """Count the faults of each kind."""
         return Counter(fault.fault for member in self.members for fault in member.summary.faults)
 
-    def failovers(self) -> list[Failover]:
-        """Return the failovers of all members."""
-        return [each for member in self.members for each in member.summary.failovers]
+    def systems(self) -> list[str]:
+        """Name the systems of the members, as far as they are known."""
+        names = (f"{system_of(m.settings)} {_word('protocol', m.settings)}" for m in self.members)
+        return [*dict.fromkeys(visible(name.strip()) for name in names if name.strip())]
+
+    def failovers(self, fault: str | None = None) -> list[Failover]:
+        """Return the failovers of all members from one kind of fault, or from all."""
+        found = (each for member in self.members for each in member.summary.failovers)
+        return [each for each in found if fault in (None, each.fault)]
 
     def lacks_failover(self) -> bool:
         """Return whether gong gave up waiting for a failover."""
         return any(each.outcome == "missing" for each in self.failovers())
 
-    def recoveries(self, kind: str, fault: str | None = None) -> Recoveries:
-        """Return the recoveries of one of `KINDS` from one kind of fault, or from all."""
+    def recoveries(self, kind: str, faults: Container[str] | None = None) -> Recoveries:
+        """Return the recoveries of one of `KINDS` from these kinds of fault, or from all."""
         found = [
             each.recovery_s[kind]
             for member in self.members
             for each in member.summary.faults
-            if fault in (None, each.fault) and each.met_requests[kind]
+            if (faults is None or each.fault in faults) and each.met_requests[kind]
         ]
         return Recoveries([seconds for seconds in found if seconds], found.count(None), len(found))
 
@@ -123,20 +130,48 @@ class Group:
         values = {measure: self.values(measure) for measure in MEASURES}
         values |= {f"recovery_of_{kind}_s": self.recoveries(kind).seconds for kind in KINDS}
         spreads = {name: Spread.of(each) for name, each in values.items()}
-        outcomes = Counter(each.outcome for each in self.failovers())
-        took = Spread.of([each.seconds for each in self.failovers() if each.outcome == "served"])
+        by_fault = {kind: _tally_json(self.failovers(kind)) for kind in faults_on_leaders([self])}
         return {
             "name": self.name,
             "histories": self.places,
             **{name: spread and spread._asdict() for name, spread in spreads.items()},
             "recoveries_without_end": {kind: self.recoveries(kind).without_end for kind in KINDS},
-            "failovers": {
-                "served": outcomes["served"],
-                "missing": outcomes["missing"],
-                "not_measured": outcomes["not measured"],
-                "seconds": took and took._asdict(),
-            },
+            "failovers": _tally_json(self.failovers()) | {"by_fault": by_fault},
         }
+
+
+def _tally_json(failovers: Sequence[Failover]) -> dict[str, Any]:
+    outcomes = Counter(each.outcome for each in failovers)
+    took = Spread.of([each.seconds for each in failovers if each.outcome == "served"])
+    return {
+        "served": outcomes["served"],
+        "missing": outcomes["missing"],
+        "not_measured": outcomes["not measured"],
+        "seconds": took and took._asdict(),
+    }
+
+
+def faults_on_leaders(groups: Sequence[Group]) -> list[str]:
+    """Return the kinds of fault that have a failover in any of the groups."""
+    return sorted({each.fault for group in groups for each in group.failovers()})
+
+
+def title_of(groups: Sequence[Group]) -> str:
+    """Count the histories, and name their systems if all of those are known."""
+    count = sum(len(group.members) for group in groups)
+    if not all(group.systems() for group in groups):
+        return f"{count:,} histories"
+    systems = dict.fromkeys(system for group in groups for system in group.systems())
+    return f"{count:,} runs of {_listed([*systems])}"
+
+
+def place_of(group: Group) -> str:
+    """Name the run of a group, or the directory of its runs."""
+    path, run = _path_of(group), group.members[0].run.directory
+    if len(group.members) > 1:
+        return visible(f"{len(group.members):,} runs in {path}")
+    # A link such as `runs/latest` will soon lead to another run.
+    return visible(path if run is None or run.name in Path(path).parts else run.name)
 
 
 def groups_of(histories: Sequence[Measured], *, joins_seeds: bool = True) -> list[Group]:

@@ -1,6 +1,7 @@
 """The histories of `gong stats`, and what their runs have stored about them."""
 
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -114,3 +115,11 @@ def stored_run_of(history: History) -> StoredRun:
         outcome=result.outcome,
         limits=limits,
     )
+
+
+def system_of(settings: Mapping[str, Any]) -> str:
+    """Return the name of the system in the options of a run, or "" if they have none."""
+    system, test = str(settings.get("system") or ""), settings.get("test")
+    if system.startswith("gong.") and isinstance(test, str) and not test.startswith("<"):
+        return Path(test).name.removesuffix(":test")  # a class of gong's says less than this
+    return system

@@ -3,13 +3,21 @@
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from itertools import accumulate
 from math import inf
 from typing import Final
 
 from gong.harness.formatting.plurals import count_of, duration, milliseconds_text, rate_text, times
 from gong.harness.formatting.text import log_text, name_text
-from gong.harness.stats.comparison import Group, Recoveries, Spread, with_single_runs
+from gong.harness.stats.comparison import (
+    Group,
+    Recoveries,
+    Spread,
+    faults_on_leaders,
+    place_of,
+    with_single_runs,
+)
 from gong.harness.stats.failovers import FAILOVERS, failover_table, tally_of
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
 from gong.harness.stats.table import UNKNOWN, Table, seconds_text
@@ -20,6 +28,7 @@ from gong.history.analysis import UNAVAILABLE_S
 _PERCENTILES: Final = ("p50", "p90", "p99", "max")
 _OPERATIONS_COMPARED_MAX: Final = 6
 ERRORS: Final = "Errors"
+RUNS: Final = "Runs"
 _ERRORS_MAX: Final = 12
 _NO_END: Final = "no end"
 
@@ -279,18 +288,35 @@ def difference_of(groups: Sequence[Group]) -> str:
         groups = [each for each in with_single_runs(groups) if not each.is_total]
     if len(groups) == 1:
         return ""
-    tested = sorted((g for g in groups if g.failovers()), key=_rank_by_failovers)
-    if not tested:
-        return _difference_in_figures(groups)
-    ends = [tested[0], *tested[1:][-1:]]
-    tallies = "; ".join(f"in {group.name}, {tally_of(group.failovers())}" for group in ends)
-    if any(group.lacks_failover() for group in tested):  # the figures depend on gong's patience
-        return f"I{tallies[1:]}."
-    return f"I{tallies[1:]}. {_difference_in_figures(groups)}"
+    sentences = _difference_in_failovers(groups)
+    if not any(group.lacks_failover() for group in groups):  # else figures show gong's patience
+        sentences.append(_difference_in_figures(groups))
+    return " ".join(sentences)
 
 
-def _rank_by_failovers(group: Group) -> tuple[float, float]:
-    measured = [each for each in group.failovers() if each.outcome != "not measured"]
+def _difference_in_failovers(groups: Sequence[Group]) -> list[str]:
+    """Compare the best group with the worst for each kind of fault, starting with missing failovers."""
+    tested = {
+        fault: sorted((g for g in groups if g.failovers(fault)), key=partial(_rank, fault))
+        for fault in faults_on_leaders(groups)
+    }
+    missing = {fault: _rank(fault, found[-1])[0] for fault, found in tested.items()}
+    shared = {fault for fault, found in tested.items() if len(found) > 1}
+    named = [fault for fault in tested if missing[fault] or fault in shared or not shared]
+    named.sort(key=lambda fault: -missing[fault])
+    sentences = []
+    for fault in named[:_DIFFERENCES_MAX]:
+        ends = [tested[fault][0], *tested[fault][1:][-1:]]
+        tallies = "; ".join(f"in {g.name}, {tally_of(g.failovers(fault))}" for g in ends)
+        sentences.append(f"After {fault} {tallies}.")
+    if not shared and sum(bool(group.failovers()) for group in groups) > 1:
+        sentences.append("These failovers are not comparable, because their faults differ.")
+    return sentences
+
+
+def _rank(fault: str, group: Group) -> tuple[float, float]:
+    """Return the share of missing failovers from a kind of fault, and the longest time."""
+    measured = [each for each in group.failovers(fault) if each.outcome != "not measured"]
     missing = sum(each.outcome == "missing" for each in measured)
     return missing / max(len(measured), 1), max((each.seconds for each in measured), default=inf)
 
@@ -341,15 +367,40 @@ def tables_of_groups(groups: Sequence[Group]) -> list[Table]:
             f"For {lacking}, these are lower bounds, because gong gave up waiting for a failover."
         )
         outages = outages._replace(note=note)
-    tallies = [[group.name, tally_of(group.failovers())] for group in groups if group.failovers()]
+    tallies = [
+        [fault, group.name, tally_of(failovers)]
+        for fault in faults_on_leaders(groups)
+        for group in groups
+        if (failovers := group.failovers(fault))
+    ]
     tables = [
-        Table(FAILOVERS, ("", "result"), tallies),
+        _runs(groups),
+        Table(FAILOVERS, ("fault", "", "result"), tallies, labels=2),
         overall,
         _latencies_by_operation(groups),
         outages,
         _recoveries_of_groups(groups),
     ]
     return [each for each in tables if each.rows]
+
+
+def _runs(groups: Sequence[Group]) -> Table:
+    """Say which runs the names of the groups stand for. Other histories are named by their paths."""
+
+    def outcomes(group: Group) -> str:
+        counts = Counter(each.summary.outcome or UNKNOWN for each in group.members)
+        return ", ".join(
+            f"{n:,} {word}" if counts.total() > 1 else word for word, n in counts.items()
+        )
+
+    rows = [
+        [group.name, ", ".join(group.systems()) or UNKNOWN, outcomes(group), place_of(group)]
+        for group in groups
+        if not group.is_total
+    ]
+    has_runs = any(each.run.directory for group in groups for each in group.members)
+    headings = ("", "system", "outcome", "directory")
+    return Table(RUNS, headings, rows if has_runs else [], labels=2, ends_with_text=True)
 
 
 def _latencies_by_operation(groups: Sequence[Group]) -> Table:
@@ -379,7 +430,7 @@ def _recoveries_of_groups(groups: Sequence[Group]) -> Table:
         return ", ".join([*parts, *unended] if found.seconds else unended)
 
     rows = [
-        [group.name, fault, *(cell(group.recoveries(kind, fault)) for kind in KINDS)]
+        [group.name, fault, *(cell(group.recoveries(kind, {fault})) for kind in KINDS)]
         for group in groups
         for fault in group.faults()
     ]

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from gong.harness.stats.comparison import Group
+from gong.harness.stats.comparison import Group, title_of
 from gong.harness.stats.table import table_lines, wrapped
 from gong.harness.stats.tables import (
     difference_of,
@@ -19,8 +19,7 @@ def lines_of(groups: Sequence[Group], caveats: Sequence[str], width: int) -> Ite
         title = f"{first.name}: {headline(first.members[0].summary)}"
         tables = tables_of_history(first.members[0].summary)
     else:
-        title = f"{sum(len(group.members) for group in groups):,} histories"
-        title = ". ".join(filter(None, (title, difference_of(groups))))
+        title = ". ".join(filter(None, (title_of(groups), difference_of(groups))))
         tables = tables_of_groups(groups)
     yield from wrapped(title, width, indent="")
     for table in tables:

@@ -1,6 +1,7 @@
 """The page says and marks what the explanation and the terminal say."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -118,8 +119,8 @@ def test_a_run_whose_server_never_started_has_no_timeline(chromium, tmp_path):
     assert "canvas" not in document.tags
 
 
-def test_the_failovers_explain_their_columns_and_begin_with_the_unmeasured(chromium, tmp_path):
-    """The leader is killed nine times, and the fifth time it returns before an election."""
+def test_the_failovers_are_in_the_order_of_time_each_with_its_own_reason(chromium, tmp_path):
+    """The leader is killed nine times. The fifth kill ends early, and the seventh leaves no majority."""
     path, now_ms = tmp_path / "history.jsonl", 0
     with Recorder(path, lambda: now_ms * 10**6, header={"nemesis": ["kill-leader"]}) as recorder:
         for number in range(1, 10):
@@ -128,20 +129,24 @@ def test_the_failovers_explain_their_columns_and_begin_with_the_unmeasured(chrom
             kill = {"node": "n1", "nemesis": "kill-leader", "leader": True, "starts": number}
             recorder.annotate("nemesis", "kill", kill)
             now_ms += 100
-            if number != 5:
+            if number not in (5, 7):
                 recorder.annotate("nemesis", "leader", {"node": "n2"})
                 recorder.ok(recorder.invoke(0, "put", now_ms, key="a"), now_ms)
             now_ms += 100
             loss = {"nodes": ["n1"], "shards": [], "until": now_ms * 10**6, "bound_s": 10}
-            restart = {"node": "n1", "ends": number, "leader_loss": {**loss, "is_tolerable": True}}
+            loss["is_tolerable"] = number != 7
+            restart = {"node": "n1", "ends": number, "leader_loss": loss}
             recorder.annotate("nemesis", "restart", restart)
             now_ms += 100
             recorder.annotate("nemesis", "leader", {"node": "n1"})
         recorder.ok(recorder.invoke(0, "put", now_ms, key="a"), now_ms)
     write_report(tmp_path / "page.html", load(path), "kv")
     hands = chromium.open(tmp_path / "page.html")
-    first, *others = texts(hands, "#failovers tbody tr")
-    assert ("not measured" in first, len(others)) == (True, 5)
+    starts = texts(hands, "#failovers td:nth-child(3)")
+    assert (starts, len(starts)) == (sorted(starts), 6)
+    reasons = dict(re.findall(r"At (\S+ s): .*?because (.*?)\.", texts(hands, "#failovers p")[0]))
+    assert [*reasons] == starts[-2:] == ["4.0 s", "6.0 s"]
+    assert len({*reasons.values()}) == 2
     assert {*texts(hands, "#failovers th")} - {*texts(hands, "#failovers dt")} == {
         "fault",
         "target",
