@@ -20,9 +20,9 @@ from gong.harness.report.assembly import (
     write_page,
 )
 from gong.harness.report.lists import INDEX, REPORT, way_back
-from gong.harness.report.run import write_run_report
 from gong.harness.suite.formats import headline
 from gong.harness.suite.results import CellResult, SuiteResult
+lazy from gong.harness.report.run import write_run_report
 
 _OUTCOMES: Final = ("failed", "undecided", "unfinished", "damaged", "passed", "shrink")
 

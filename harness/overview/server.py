@@ -17,8 +17,8 @@ from gong.harness.overview.scan import SEARCH_FILES, is_run_or_suite
 from gong.harness.report.assembly import ReportError, is_foreign_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.lists import INDEX, REPORT
-from gong.harness.report.run import render_run_report
 from gong.harness.search.record.contents import PAGE_FILE
+lazy from gong.harness.report.run import render_run_report
 
 HOST: Final = "127.0.0.1"
 _OWN_NAMES: Final = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d+)?", re.IGNORECASE)

@@ -93,6 +93,8 @@ def keys_of_transaction(operation: Operation) -> Iterator[object]:
             match step:
                 case [_, Mapping() as polled]:
                     yield from polled
+                case _:
+                    pass
 
 
 def processes(operations: Sequence[Operation]) -> tuple[list[int | str], Column]:
