@@ -10,6 +10,7 @@ import gong
 from gong.checker import ILLEGAL, UNKNOWN, Model
 from gong.checker.doubting.dependence import OPERATIONS_MIN
 from gong.checker.models.similar import Preloaded
+from gong.checker.stages import case
 from gong.history import History
 from gong.history.columns import Columns
 
@@ -29,10 +30,11 @@ def history_of(records):
 
 
 @pytest.fixture(params=["columns", "objects"])
-def doubts(request):
+def doubts(request, monkeypatch):
     def find(model, records, **options):
         history = history_of(records)
         if request.param == "objects":
+            monkeypatch.setattr(case, "columns_of", lambda *_: None)
             history = History(operations=[*history.operations])
         verdict = gong.check(history, model, **options)
         assert verdict.outcome == "passed" or verdict.formal
