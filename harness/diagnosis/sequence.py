@@ -12,6 +12,7 @@ from typing import Any, Final, Literal
 
 from gong.harness.cluster.calls.journal import CLIENT, Exchange, read_calls
 from gong.harness.diagnosis import attribution
+from gong.harness.diagnosis.dropped import Traffic, effects_in, faults_after_drop
 from gong.harness.diagnosis.failure import end_of, locate_failure
 from gong.harness.diagnosis.logs import timed_lines
 from gong.harness.diagnosis.story import origin_of
@@ -221,19 +222,18 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     tag_of = {
         c: tags.get(causes[c][0].index, "") if len(causes.get(c, ())) == 1 else "" for c in calls
     }
-    shown = {each.index for call in calls for each in causes.get(call, ())}
-    if missing := [tag for index, tag in tags.items() if tag and index not in shown]:
-        remarks.append(f"gong cannot tell which calls belong to {' or '.join(missing)}.")
+    remarks += _unattributed(tags, {each.index for c in calls for each in causes.get(c, ())})
     anomaly = found.get("anomaly")
     duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 and anomaly != LOST else ()
     possible = _before(duplicate, everything) if anomaly == DUPLICATE else everything
     hits = [*_faults_at(calls, possible, history, duplicate, served=causes)]
+    if hits and len(subjects) == 1 and not duplicate:
+        traffic = Traffic(stored.calls, causes, load, effects_in(cited) if anomaly == LOST else ())
+        too_late = faults_after_drop(subjects[0], calls, possible, traffic)
+        hits = [hit for hit in hits if hit[0] not in too_late]
     faults = _likeliest_first(hits or _delaying(possible, subjects, calls[0]), calls, duplicate)
     blamed = [fault for fault, _ in faults]
-    if not faults:  # a fault elsewhere may have kept a call from being made
-        end = max(each.end or each.start for each in calls) + _SOON
-        active = [each for each in everything if each.start <= end and calls[0].start <= each.end]
-        faults = [(each, _Rank.CALL) for each in active[:_NEARBY_MAX]]
+    faults = faults or _active_during(calls, everything)
     rows = [*_call_rows(calls, ids, tag_of, origin, duplicate), *_log_rows(run, calls, ids, origin)]
     fault_rows = [_fault_row(fault, rank, tag_of, origin) for fault, rank in faults]
     if blamed:
@@ -251,6 +251,18 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         moments=[each.start for each in (*blamed[:1], *(duplicate or calls[-1:]))],
         uncited=subjects if suspect else (),
     )
+
+
+def _active_during(calls: Sequence[Exchange], faults: Sequence[Fault]) -> list[tuple[Fault, _Rank]]:
+    """A fault elsewhere may have kept a call from being made."""
+    end = max(each.end or each.start for each in calls) + _SOON
+    active = [each for each in faults if each.start <= end and calls[0].start <= each.end]
+    return [(each, _Rank.CALL) for each in active[:_NEARBY_MAX]]
+
+
+def _unattributed(tags: Mapping[int, str], shown: Collection[int]) -> Iterator[str]:
+    if missing := [tag for index, tag in tags.items() if tag and index not in shown]:
+        yield f"gong cannot tell which calls belong to {' or '.join(missing)}."
 
 
 def _end_of_recording(calls: Sequence[Exchange], origin: int) -> str:

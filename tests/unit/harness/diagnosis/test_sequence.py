@@ -450,6 +450,53 @@ def test_the_story_has_the_kill_of_the_worker_that_held_the_job(tmp_path):
     assert [str(fault) for fault in story.blamed] == ["kill on first"]
 
 
+def orders_through_a_queue(run, numbers, kill, *, dropped, listed):
+    """An order arrives every 40 ms. The worker charges it 5 ms after it has taken it."""
+    orders, calls = [], []
+    for n in numbers:
+        at = 40 * n
+        orders.append(("order", f"o-{n}", at, at + 4))
+        calls += [
+            call("client api", at + 1, at + 3, f"POST o-{n}"),
+            call("worker queue", at + 5, at + 6, f"TAKE o-{n}"),
+        ]
+        if n not in dropped:
+            calls.append(call("worker bank", at + 10, at + 11, f"CHARGE o-{n}"))
+    results = [*[None] * len(orders), [f"o-{n}" for n in listed]]
+    cited = [numbers.index(dropped[0]), len(orders)]
+    orders.append(("list", None, 950, 960))
+    return told(run, orders, calls, cited, kills=[kill], results=results, anomaly="lost effect")
+
+
+@pytest.mark.parametrize(
+    ("numbers", "dropped", "kill_ms", "is_blamed"),
+    [
+        ([1, 2, 3], [3], 128, True),
+        ([1, 2, 3], [3], 600, False),
+        ([3, 4], [3], 180, False),
+        ([3, 4], [3, 4], 180, True),
+        ([3], [3], 600, True),
+    ],
+    ids=["in hand", "overdue", "overtaken", "both in hand", "nothing to compare"],
+)
+def test_a_kill_is_not_blamed_for_an_order_that_was_dropped_before_it(
+    tmp_path, numbers, dropped, kill_ms, is_blamed
+):
+    listed = [n for n in numbers if n not in dropped]
+    kill = ("worker", kill_ms)
+    story = orders_through_a_queue(tmp_path, numbers, kill, dropped=dropped, listed=listed)
+    cause = cause_of(tmp_path, load(tmp_path / "history.jsonl"), {"outcome": "failed"}, story)
+    assert (bool(story.blamed), "Likely cause" in (cause or "")) == (is_blamed, is_blamed)
+
+
+@pytest.mark.parametrize(("listed", "is_blamed"), [(["o-2"], False), ([], True)])
+def test_a_crash_that_a_later_order_has_survived_is_not_blamed(tmp_path, listed, is_blamed):
+    orders = [("order", "o-1", 10, 14), ("order", "o-2", 50, 54), ("list", None, 950, 960)]
+    calls = [call("client api", 11, 13, "POST o-1"), call("client api", 51, 53, "POST o-2")]
+    more = {"kills": [("api", 300)], "results": [None, None, listed], "anomaly": "lost effect"}
+    assert bool(told(tmp_path, orders, calls, [0, 2], **more).blamed) == is_blamed
+
+
 @pytest.mark.parametrize("goodbye", [b"X\0\0\0\4", b"\1\0\0\0\1"])
 def test_a_goodbye_is_no_unanswered_call(tmp_path, goodbye):
     journal = Journal()
