@@ -7,8 +7,7 @@ one, and searches both with the kept file. The unrepaired servers of the scorebo
 than in the failed run, so that an exact replay cannot answer. Of a pair of bugs, first only one is repaired,
 and then the other: the check must pass or name a different failure for one, and say "not fixed" for the other.
 
-All limits are CPU times, so a busy machine does not change the results. Shrinking is ended as by Ctrl-C,
-and the recurrence is then measured, as at the end of `--budget`. Each check ends at its first answer.
+All limits are CPU times, so a busy machine does not change the results. Each check ends at its first answer.
 
 Each search and each loop that has ended is kept in `--out`, so the same command continues an interrupted
 measurement. To repeat a loop with the same failed run, delete its JSON file.
@@ -19,13 +18,10 @@ import argparse
 import json
 import os
 import shutil
-import signal
 import subprocess
 import sys
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
-from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -37,7 +33,6 @@ from benchmarks.cpu_time import children_cpu_s
 from benchmarks.scoreboard.__main__ import BUGS
 from benchmarks.tables import format_table
 from gong.harness.diagnosis.families import families_in
-from gong.harness.virtual.usage import tree_cpu_s
 from gong.history import load
 
 _GONG: Final = Path(sys.executable).with_name("gong")
@@ -64,18 +59,6 @@ class System(Original):
 
     def command(self, node):
         return ["sh", "-c", f'sleep {{DELAY}}; exec "$@"', "sh", *super().command(node)]
-"""
-_MEASURING: Final = """\
-import sys
-from pathlib import Path
-
-from gong.harness.search.recurring import measure_recurrence, store_recurrence
-from gong.harness.workers.local import reusing_workers
-
-with reusing_workers():
-    run = Path(sys.argv[1])
-    store_recurrence(run, measure_recurrence(run, budget_s=86_400, jobs=1, show_progress=len))
-print("{}")
 """
 
 
@@ -107,29 +90,26 @@ class Subject:
     switch: str
     """How it learns its bugs: from a "file", a "setting" or a "variable"."""
 
-    def gong(
-        self, bugs: Sequence[str], *arguments: str, delay_s: float = 0.001, cpu_s: float = inf
-    ) -> dict[str, Any]:
+    def gong(self, bugs: Sequence[str], *arguments: str, delay_s: float = 0.001) -> dict[str, Any]:
         """Return the JSON of a command, with only these bugs. Raises RuntimeError."""
         command = [str(_GONG), *arguments, "--jobs=1", "--json"]
         if self.switch == "setting" and arguments[0] != "shrink":
             command.append(f"--setting=BUG={','.join(bugs).partition('-')[2] or 'none'}")
-        return self.perform(bugs, command, delay_s=delay_s, cpu_s=cpu_s)
-
-    def perform(
-        self, bugs: Sequence[str], command: Sequence[str], *, delay_s: float = 0.001, cpu_s: float
-    ) -> dict[str, Any]:
-        """The same for any program."""
         names = ",".join(bugs)
         variables = blind.environment(names) if self.switch == "variable" else {**os.environ}
         variables["PATH"] = f"{_GONG.parent}{os.pathsep}{variables['PATH']}"
         (self.folder / "switches").write_text(f"{names or 'none'} {delay_s}")
         with (self.folder / "log.txt").open("a") as log:
             print("$", *command, file=log, flush=True)
-            with subprocess.Popen(  # noqa: S603
-                command, cwd=self.folder, env=variables, stdout=subprocess.PIPE, stderr=log
-            ) as done:
-                output = _output_within(done, cpu_s)
+            done = subprocess.run(  # noqa: S603
+                command,
+                cwd=self.folder,
+                env=variables,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                check=False,
+            )
+            output = done.stdout
             print(output.decode(), file=log)
         if done.returncode not in {0, 1, 2}:
             raise RuntimeError(f"gong exited with status {done.returncode}; see {log.name}")
@@ -142,15 +122,6 @@ class Subject:
         began_s = children_cpu_s()
         result = self.gong(bugs, "replay", run, *limits, delay_s=0.037)
         return str(result["search"]["fix"] or "undecided"), children_cpu_s() - began_s
-
-
-def _output_within(process: subprocess.Popen[bytes], cpu_s: float) -> bytes:
-    """Wait for a command, and interrupt it once it has used this much CPU time."""
-    while tree_cpu_s(process.pid) < cpu_s:
-        with suppress(subprocess.TimeoutExpired):
-            return process.communicate(timeout=1)[0]
-    process.send_signal(signal.SIGINT)
-    return process.communicate()[0]
 
 
 def _subject(name: str, folder: Path) -> Subject:
@@ -184,12 +155,8 @@ def _loop(subject: Subject, options: argparse.Namespace) -> Loop:
     if (found := _search(subject, options)) is None:
         return Loop()
     bugs, began_s = subject.bugs, children_cpu_s()
-    shrink = ("shrink", found, "--budget=24h", "--failures=kept")
-    shrunk = subject.gong(bugs, *shrink, cpu_s=options.shrink_cpu)
+    shrunk = subject.gong(bugs, "shrink", found, f"--cpu={options.shrink_cpu}", "--failures=kept")
     run = shrunk["shrunk"] or found
-    if shrunk["shrunk"] and not shrunk["recurrence"]:
-        measuring = (sys.executable, "-c", _MEASURING, run)
-        subject.perform(bugs, measuring, cpu_s=options.shrink_cpu / 2)
     shrink_s = children_cpu_s() - began_s
     repaired, repaired_s = subject.check(run, [], options.check_cpu)
     unrepaired, unrepaired_s = subject.check(run, bugs, options.check_cpu)
@@ -199,7 +166,7 @@ def _loop(subject: Subject, options: argparse.Namespace) -> Loop:
     return Loop(
         fingerprint=shrunk["fingerprint"] or "not reproduced",
         families=families_in(load(subject.folder / run / "history.jsonl")),
-        has_finished=shrunk["reproduced"] and shrunk["stopped_by"] != "interrupt",
+        has_finished=shrunk["reproduced"] and shrunk["stopped_by"] != "budget",
         unrepaired=unrepaired,
         repaired=repaired,
         half_repaired=[subject.check(run, left, options.check_cpu)[0] for left in halves],

@@ -12,6 +12,7 @@ import click
 import msgspec
 lazy import trio
 
+lazy from gong.findings import Kind
 lazy from gong.harness.cli import ARGUMENTS
 lazy from gong.harness.cli.common_options import is_verbose, jobs_option
 lazy from gong.harness.cli.numbers import SECONDS
@@ -22,18 +23,20 @@ lazy from gong.harness.formatting.terminal import echo
 lazy from gong.harness.planning.options import OPTIONS, flags_of, partial_options
 lazy from gong.harness.run.display import show_line, summary
 lazy from gong.harness.run.job import Job
-lazy from gong.harness.run.result import CODES
+lazy from gong.harness.run.result import CODES, RunResult, Searched
 lazy from gong.harness.run.stored.directory import RunDirectory
 lazy from gong.harness.run.supervised.inputs import import_path_of
-lazy from gong.harness.search.cpu_meter import CpuMeter
+lazy from gong.harness.search.gaps import gap
 lazy from gong.harness.search.keeping import keep_failure
 lazy from gong.harness.search.next_command import CommandLine
 lazy from gong.harness.search.original import add_original
-lazy from gong.harness.search.planning import check_of, try_check, try_out
+lazy from gong.harness.search.outlook import announcement
+lazy from gong.harness.search.planning import Trial, check_of, try_check, try_out
 lazy from gong.harness.search.retries import Retry
 lazy from gong.harness.search.running import Search
 lazy from gong.harness.search.stored import read_failures
 lazy from gong.harness.search.tally import Tally
+lazy from gong.harness.workers.cpu_meter import CpuMeter
 lazy from gong.harness.workers.local import reusing_workers, runs_being_checked
 lazy from gong.harness.workers.on_cluster import names_in, portable_job
 lazy from gong.harness.workers.placement import place_runs
@@ -131,6 +134,8 @@ def _search(context: click.Context, given: Mapping[str, Any], replay: Path | Non
         job = Job(options=partial_options({"vary": True} | options))
     else:
         checked, job = _to_check(replay, options, params)
+        if decision := checked.open_decision:
+            return _print(_without_runs(decision, options.get("seed", 0)), params)
     stored = read_failures(params["failures"]) if params["failures"] and not checked else {}
     trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)
     with ExitStack() as stack:
@@ -142,6 +147,8 @@ def _search(context: click.Context, given: Mapping[str, Any], replay: Path | Non
             names = dict.fromkeys(names_in(job))
             workers = stack.enter_context(connect(params["scheduler"], names, params["send"]))
             trial = result_of(workers.submit(trying, portable_job(job)))
+            for retry in trial.retries:
+                retry.forgo_replays()
         if checked and trial.image_ids != RunDirectory(checked.source).read_options().image_ids:
             checked.forgo_replays()  # a replay would run the old images
         trial.announce()
@@ -160,6 +167,8 @@ def _search(context: click.Context, given: Mapping[str, Any], replay: Path | Non
             checks_fix=checked is not None,
             meter=meter,
         )
+        if checked:
+            _announce(checked, trial, tally, jobs)
         result = Search(
             perform=perform,
             job=job,
@@ -171,7 +180,33 @@ def _search(context: click.Context, given: Mapping[str, Any], replay: Path | Non
             record=params["record"],
             checked=checked,
             command_line=_command_line(context, given, checked),
-        ).run(partial(_show_progress, tally))
+        ).run(partial(_show_progress, tally, checked))
+    return _print(result, params)
+
+
+def _without_runs(reason: str, seed: int) -> RunResult:
+    """Return the result of a check that cannot begin."""
+    nothing = Searched(
+        runs=0,
+        undecided=0,
+        first_seed=seed,
+        seconds=0,
+        virtual_seconds=0,
+        points_tried=0,
+        reached=0,
+    )
+    result = RunResult.of_finding(gap(Kind.NOT_CHECKED, reason))
+    return msgspec.structs.replace(result, search=nothing)
+
+
+def _announce(checked: Retry, trial: Trial, tally: Tally, jobs: int) -> None:
+    """Say before the first run what the check costs, and what may keep it from seeing the fix."""
+    cost = announcement(checked, limit_s=tally.limit_s, cpu_limit_s=tally.cpu_limit_s, jobs=jobs)
+    for note in (*checked.notes_on_variables(has_failed=True), *trial.notes, cost):
+        echo(f"note: {note}", err=True)
+
+
+def _print(result: RunResult, params: Mapping[str, Any]) -> ExitCode:
     text = summary(result, is_verbose=is_verbose())
     echo(msgspec.json.encode(result.as_json()) if params["as_json"] else text)
     if params["as_json"] and result.replay:
@@ -202,7 +237,7 @@ def _real_time_limit_s(context: click.Context) -> float:
 
 
 def _to_check(run: Path, given: Mapping[str, Any], params: Mapping[str, Any]) -> tuple[Retry, Job]:
-    """Return the check of a run's failure, and say at once what the user should know about it."""
+    """Return the check of a run's failure, and what its runs have in common."""
     for name in _OF_THE_PLAN:
         if name in given:
             flag = flags_of(name)[0]
@@ -213,11 +248,11 @@ def _to_check(run: Path, given: Mapping[str, Any], params: Mapping[str, Any]) ->
     add_original(checked, given)
     if params["scheduler"] is not None:
         checked.forgo_replays()
-    for note in checked.announcements():
-        echo(f"note: {note}", err=True)
     return checked, job
 
 
-async def _show_progress(tally: Tally) -> None:
+async def _show_progress(tally: Tally, checked: Retry | None) -> None:
     began = trio.current_time()
-    await show_line(lambda: tally.progress_line(trio.current_time() - began, runs_being_checked()))
+    await show_line(
+        lambda: tally.progress_line(trio.current_time() - began, runs_being_checked(), checked)
+    )

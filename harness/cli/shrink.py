@@ -1,8 +1,8 @@
 """`gong shrink`: replay a failing run with fewer faults, clients and seconds."""
 
-import time
 from collections.abc import Iterator, Mapping
 from functools import partial
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +14,7 @@ from gong.harness.cli.numbers import SECONDS
 from gong.harness.workers.local import reusing_workers
 lazy from gong.harness.cli import ExitCode
 lazy from gong.harness.concurrency.futures import processors
+lazy from gong.harness.diagnosis.next_step import to_check
 lazy from gong.harness.diagnosis.recurrence import Recurrence
 lazy from gong.harness.faults.plan import Moment
 lazy from gong.harness.formatting.plurals import count_of
@@ -25,19 +26,20 @@ lazy from gong.harness.search.recurring import measure_recurrence, store_recurre
 lazy from gong.harness.search.stored import read_failures
 lazy from gong.harness.shrink.candidates import size_of
 lazy from gong.harness.shrink.shrinking import shrink
+lazy from gong.harness.workers.budget import Budget
 
 _EPILOG = """\b
 Example:
-  gong shrink runs/latest --budget 300
+  gong shrink runs/latest --cpu 2m
 \b
 Exit status: 1 the failure was reproduced, 2 it was not, 254 invalid arguments
 or a run that did not fail.
 """
-_MEASURING_SHARE = 0.2
-"""This part of the budget is reserved for measuring how often the result recurs."""
+_BUDGET_S, _ATTEMPTS = 600.0, 3
+_UNMEASURED = "at a rate that was not measured"
 _ENDINGS = {
     None: "no smaller candidate failed in the same way",
-    "budget": "the budget ran out, so a smaller run may fail too",
+    "budget": "the budget ran out; to go on, shrink the result again",
     "interrupt": "it was interrupted, so a smaller run may fail too",
     "stagnation": "the last ones removed little; raise --attempts to go on",
 }
@@ -49,24 +51,28 @@ _ENDINGS = {
     "--budget",
     "budget_s",
     type=SECONDS,
-    default=600.0,
-    show_default=True,
     metavar="S",
-    help="The time for all attempts together, in seconds.",
+    help="The real time for all attempts together.  [default: 600, or no limit with --cpu]",
+)
+@click.option(
+    "--cpu",
+    "cpu_s",
+    type=SECONDS,
+    metavar="SECONDS",
+    help="The CPU time for all attempts together.",
 )
 @click.option(
     "--attempts",
     type=click.IntRange(1, 1000),
-    default=3,
-    show_default=True,
     help="The number of attempts after which a candidate that has not failed is rejected. In "
-    "virtual time, each has another schedule.",
+    "virtual time, each has another schedule.  [default: 3, and in virtual time more while "
+    "--budget or --cpu lasts and the run is large]",
 )
 @click.option(
     "--measure",
     type=click.IntRange(1, 1000),
     help="The number of fresh attempts that measure how often the smallest run fails.  "
-    "[default: 5, or 2 in virtual time]",
+    "[default: 5, or in virtual time 2 if the budget allows]",
 )
 @click.option(
     "--failures",
@@ -81,8 +87,9 @@ _ENDINGS = {
 def command(
     *,
     run: Path,
-    budget_s: float,
-    attempts: int,
+    budget_s: float | None,
+    cpu_s: float | None,
+    attempts: int | None,
     measure: int | None,
     failures: Path | None,
     jobs: int | None,
@@ -98,12 +105,13 @@ def command(
     """
     if failures:
         read_failures(failures)  # a bad directory must not waste the whole budget
-    deadline = time.monotonic() + budget_s
+    budget = Budget(budget_s or (inf if cpu_s else _BUDGET_S), cpu_s or inf)
     is_virtual = RunDirectory(run).virtual_inputs.exists()
     result = shrink(
         run,
-        budget_s=budget_s * (1 - _MEASURING_SHARE if is_virtual else 1),
-        attempts=attempts,
+        budget=budget,
+        uses_budget=bool(budget_s or cpu_s) and attempts is None,
+        attempts=attempts or _ATTEMPTS,
         measure=measure,
         out=out,
         jobs=jobs,
@@ -113,15 +121,16 @@ def command(
     if path and not is_virtual:
         failed = result["failures"]
         recurrence = Recurrence(failed=failed, passed=result["measured"] - failed)
-    elif path and result["stopped_by"] != "interrupt":
+    elif path and result["stopped_by"] != "interrupt" and budget.used < 1:
         recurrence = measure_recurrence(
             Path(path),
-            budget_s=max(deadline - time.monotonic(), 0),
+            budget=budget,
             jobs=jobs or processors(),
             show_progress=partial(echo, err=True),
         )
     if recurrence.runs:
         store_recurrence(Path(path), recurrence)
+        result["next"] = to_check(path, recurrence)
     result["recurrence"] = msgspec.to_builtins(recurrence) if recurrence.runs else None
     result["stored"] = str(keep_failure(Path(path), failures)) if failures and path else None
     echo(msgspec.json.encode(result) if as_json else summary(result))
@@ -134,7 +143,7 @@ def summary(result: Mapping[str, Any]) -> str:
     if not result["reproduced"]:
         advice = {
             None: _divergence(result) or "Raise --attempts if the failure is rare.",
-            "budget": "The budget ran out. Raise --budget.",
+            "budget": "The budget ran out. Raise it.",
             "interrupt": "The search was interrupted.",
         }
         heading = f"{anomaly} did not occur again in {attempts}"
@@ -161,7 +170,7 @@ def summary(result: Mapping[str, Any]) -> str:
             *_row("failure", None if fingerprint == result["anomaly"] else fingerprint),
             f"  original     {size_of(result['original'])}",
             *([f"  removed      {_removed(result)}"] if is_exact else []),
-            f"  fails        {rate if result['measured'] else 'at a rate that was not measured'}",
+            *_row("fails", rate if result["measured"] else None if is_exact else _UNMEASURED),
             *_row("recurs", _recurrence(result) if is_exact else None),
             f"  search       {attempts}; {_ENDINGS[result['stopped_by']]}",
             *(_whole_run(result) if is_exact else []),
@@ -183,7 +192,7 @@ def _row(label: str, text: str | None) -> list[str]:
 
 def _recurrence(result: Mapping[str, Any]) -> str | None:
     if not result.get("recurrence"):
-        return None
+        return f"{_UNMEASURED}, so the check of a fix needs {Recurrence().runs_needed} runs"
     found = Recurrence(**result["recurrence"])
     return (
         f"under {found.failed} of {count_of(found.runs, 'new schedule')}, so the check "

@@ -4,6 +4,8 @@ import shlex
 from math import ceil
 from pathlib import Path
 
+from gong.harness.diagnosis.recurrence import OVERTIME_RUNS_MAX, Recurrence
+
 
 def to_shrink(run: Path | str) -> str:
     """Return the command for a run that has failed."""
@@ -15,9 +17,13 @@ def to_shrink_again(run: Path | str, flag: str, value: float) -> str:
     return f"{to_shrink(run)} {flag} {ceil(4 * value)}"
 
 
-def to_check(run: Path | str) -> str:
+def to_check(run: Path | str, recurrence: Recurrence | None = None) -> str:
     """Return the command for a failure that is small enough to fix. It follows the fix."""
-    return shlex.join(["gong", "replay", str(run), "--search", "2m"])
+    minutes = 2
+    if recurrence and recurrence.runs_needed > OVERTIME_RUNS_MAX:
+        # Some runs miss the steps, and the machine may be busy.
+        minutes = max(minutes, ceil(2 * recurrence.runs_needed * recurrence.run_cpu_s / 60))
+    return shlex.join(["gong", "replay", str(run), "--search", f"{minutes}m"])
 
 
 def to_judge(run: Path | str, limit_s: float) -> str:

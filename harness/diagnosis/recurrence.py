@@ -6,6 +6,8 @@ from msgspec import Meta, Struct
 
 RUNS_MIN: Final = 4
 """One run of a check has the old seed and may have the old schedule, so three schedules are new."""
+OVERTIME_RUNS_MAX: Final = 40
+"""A check that needs more runs than this ends with its time. Others go on until they have had them."""
 _ODDS: Final = 20
 """A check may miss a bug that is still there once in so many times."""
 _Count = Annotated[int, Meta(ge=0, le=10_000)]
@@ -18,6 +20,8 @@ class Recurrence(Struct, frozen=True, kw_only=True):
     """The runs that have failed in the same way."""
     passed: _Count = 0
     """The runs that have passed, although they have reached the steps."""
+    run_cpu_s: Annotated[float, Meta(ge=0)] = 0.0
+    """The average CPU time of a run, if it is known."""
 
     @property
     def runs(self) -> int:

@@ -10,7 +10,8 @@ options, so a replay is exact on a faster or a slower machine.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from statistics import fmean
+from math import inf
+from statistics import fmean, median_low
 from typing import Final, NamedTuple
 
 ALLOWANCE_MIN_S: Final = 12.0
@@ -18,10 +19,12 @@ ALLOWANCE_MIN_S: Final = 12.0
 with three nodes costs, and has not been tuned."""
 _ALLOWANCE_SHARE: Final = 0.05
 """A run may also take this share of the search so far, so that a long search has full-sized runs."""
-_LOAD_PER_START: Final = 2
-"""A run may take this multiple of the start of its nodes, which tests nothing."""
-_RUNS_TO_TELL: Final = 3
-"""Fewer runs cannot tell a costly start from costly requests."""
+COSTLY_START_S: Final = ALLOWANCE_MIN_S / 3
+"""A start that takes more CPU time would be over a quarter of a run with the usual allowance."""
+LOAD_PER_START: Final = 4
+"""A run should take this multiple of a costly start, which tests nothing. With 3, the starts would be
+just a quarter of a search, but some runs have a fixed length."""
+USUAL_LENGTH_S: Final = 20.0
 _FITTING_ROUNDS: Final = 10
 """More rounds would fit the noise of a few runs, and forget the typical costs from which they start."""
 
@@ -34,6 +37,8 @@ class Usage(NamedTuple):
     nodes: int
     restarts: int
     seconds: float
+    start_cpu_s: float = 0.0
+    """The part of `cpu_s` before the load, if it was measured."""
 
 
 class Load(NamedTuple):
@@ -41,6 +46,21 @@ class Load(NamedTuple):
 
     rate: float
     length_s: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Room:
+    """What a search has measured about its starts, and what it has left for a run."""
+
+    node_start_s: float = 0.0
+    """The CPU time for each node before the load can begin."""
+    owed_s: float = 0.0
+    """How much more CPU time the earlier runs should have spent after their starts."""
+    rest_s: float = inf
+    length_max_s: float = inf
+    """A run that takes more CPU time or is longer after its start may not finish."""
+    is_slow: bool = False
+    """Whether the start takes so much real time that the run should have its `length_max_s`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,11 +77,7 @@ class Costs:
     runs: int = 0
     spent_s: float = 0.0
     """The number of finished runs, and their CPU time."""
-
-    @property
-    def first_start_s(self) -> float:
-        """The CPU time for each node before the load can begin."""
-        return self.set_up_s + self.start_s
+    room: Room = Room()
 
     def of(self, *, operations: float, starts: float, node_seconds: float) -> float:
         """Return the CPU time of this much work."""
@@ -70,13 +86,27 @@ class Costs:
 
     def allowance_s(self, nodes: int) -> float:
         """Return the CPU time that the load and the faults of a run may take."""
-        return max(ALLOWANCE_MIN_S * self.stretch(nodes), _ALLOWANCE_SHARE * self.spent_s)
+        usual_s, room = max(ALLOWANCE_MIN_S, _ALLOWANCE_SHARE * self.spent_s), self.room
+        if not self.has_costly_start(nodes):
+            return usual_s
+        wanted_s = LOAD_PER_START * nodes * room.node_start_s
+        wanted_s += min(room.owed_s, wanted_s)
+        if room.is_slow:
+            wanted_s = ALLOWANCE_MIN_S * room.length_max_s / USUAL_LENGTH_S
+        return max(min(max(usual_s, wanted_s), room.rest_s), 1)
 
-    def stretch(self, nodes: int) -> float:
-        """Return how many times longer than usual a run should be, because its start is costly."""
-        if self.runs < _RUNS_TO_TELL:
-            return 1.0
-        return max(1.0, _LOAD_PER_START * nodes * self.first_start_s / ALLOWANCE_MIN_S)
+    def has_costly_start(self, nodes: int) -> bool:
+        """Return whether a run should use all of its allowance, even if its recipe asks for less."""
+        return self.room.is_slow or nodes * self.room.node_start_s > COSTLY_START_S
+
+    def repetitions(self, nodes: int, *, cpu_s: float, seconds: float) -> float:
+        """Return how often a run with a costly start has room for something of this cost and length."""
+        return min(self.allowance_s(nodes) / cpu_s, self.room.length_max_s / seconds)
+
+    def second_s(self, nodes: int, *, has_restarts: bool) -> float:
+        """Return the CPU time of one second of a run, without its requests."""
+        restarts_s = self.restarts_per_s * self.start_s if has_restarts else 0.0
+        return nodes * self.node_second_s + restarts_s
 
     def fit(self, wanted: Load, *, least: Load, nodes: int, has_restarts: bool) -> Load:
         """Return as much of the `wanted` load as a run can afford, but no less than `least`.
@@ -85,10 +115,7 @@ class Costs:
         heartbeats shorten the run. If both are costly, each gets half of the allowance.
         """
         allowance_s = self.allowance_s(nodes)
-        second_s = nodes * self.node_second_s
-        if has_restarts:
-            second_s += self.restarts_per_s * self.start_s
-
+        second_s = self.second_s(nodes, has_restarts=has_restarts)
         operations_s = wanted.rate * wanted.length_s * self.operation_s
         for_time_s = max(allowance_s / 2, allowance_s - operations_s)
         length_s = _at_most(for_time_s / second_s, wanted.length_s, floor=least.length_s)
@@ -109,32 +136,57 @@ def costs_of(runs: Sequence[Usage]) -> Costs:
     if not runs:
         return Costs()
     costs = Costs(runs=len(runs), spent_s=sum(run.cpu_s for run in runs))
+    is_start_known = median_low(run.start_cpu_s for run in runs) > COSTLY_START_S
+    if is_start_known:  # an estimate would blame much of it on the requests
+        runs = [run for run in runs if 0 < run.start_cpu_s < run.cpu_s] or runs
+        costs = _with_first_guess(costs, runs)
     for _ in range(_FITTING_ROUNDS):
-        costs = _refined(costs, runs)
+        costs = _refined(costs, runs, is_start_known=is_start_known)
     if killing := [run for run in runs if run.restarts]:
         per_s = sum(run.restarts for run in killing) / sum(run.seconds for run in killing)
         costs = replace(costs, restarts_per_s=per_s)
     return costs
 
 
-def _refined(costs: Costs, runs: Sequence[Usage]) -> Costs:
+def _with_first_guess(costs: Costs, runs: Sequence[Usage]) -> Costs:
+    """Blame the restarts for the CPU time that is unusual, up to the cost of the first start."""
+    first_s = median_low(run.start_cpu_s / run.nodes for run in runs)
+    if not (restarts := sum(run.restarts for run in runs)):
+        return replace(costs, start_s=first_s)
+    unusual_s = sum(
+        run.cpu_s
+        - run.start_cpu_s
+        - costs.of(operations=run.operations, starts=0, node_seconds=run.nodes * run.seconds)
+        for run in runs
+    )
+    return replace(costs, start_s=max(costs.start_s, min(unusual_s / restarts, first_s)))
+
+
+def _refined(costs: Costs, runs: Sequence[Usage], *, is_start_known: bool) -> Costs:
     """Divide the time of each run between its parts in proportion to `costs`, and average again.
 
     This is a step of expectation maximization. Unlike least squares, it yields no negative cost, and
     it also works with fewer runs than unknowns.
     """
     operations = [run.operations for run in runs]
-    starts = [run.nodes + run.restarts for run in runs]
+    set_ups = [0 if is_start_known else run.nodes for run in runs]
+    starts = [first + run.restarts for first, run in zip(set_ups, runs, strict=True)]
     node_seconds = [run.nodes * run.seconds for run in runs]
+    used = [max(run.cpu_s - (run.start_cpu_s if is_start_known else 0), 0.01) for run in runs]
     errors = [
-        run.cpu_s
-        / (run.nodes * costs.set_up_s + costs.of(operations=ops, starts=ups, node_seconds=up_s))
-        for run, ops, ups, up_s in zip(runs, operations, starts, node_seconds, strict=True)
+        cpu_s / (first * costs.set_up_s + costs.of(operations=ops, starts=ups, node_seconds=up_s))
+        for cpu_s, first, ops, ups, up_s in zip(
+            used, set_ups, operations, starts, node_seconds, strict=True
+        )
     ]
+
+    def factor(amounts: Sequence[float]) -> float:
+        return fmean(errors, amounts) if any(amounts) else 1.0
+
     return replace(
         costs,
-        operation_s=costs.operation_s * fmean(errors, operations),
-        start_s=costs.start_s * fmean(errors, starts),
-        set_up_s=costs.set_up_s * fmean(errors, [run.nodes for run in runs]),
-        node_second_s=costs.node_second_s * fmean(errors, node_seconds),
+        operation_s=costs.operation_s * factor(operations),
+        start_s=costs.start_s * factor(starts),
+        set_up_s=costs.set_up_s * factor(set_ups),
+        node_second_s=costs.node_second_s * factor(node_seconds),
     )

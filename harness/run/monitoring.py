@@ -1,14 +1,17 @@
-"""Watch the free space and show the progress while a run is performed."""
+"""Watch the free space, measure the cost and show the progress while a run is performed."""
 
+import os
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 
 import trio
 
 from gong.harness.errors import InputError
 from gong.harness.files.full_disk import reporting_full_disk, watch_space
-from gong.harness.run.display import show_progress
+from gong.harness.run.display import REFRESH_S, show_progress
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.virtual.usage import tree_cpu_s
 from gong.node.runtime.nursery import bare_errors
 
 
@@ -19,7 +22,18 @@ def run_monitored(
     shows_progress: bool,
 ) -> Observed:
     """Run `work` in Trio. It gets the scope of the display, which it may cancel."""
-    progress = Progress()
+    progress, before_s = Progress(), tree_cpu_s(os.getpid())
+    start_s = start_cpu_s = 0.0
+
+    def used_s() -> float:
+        return round(max(tree_cpu_s(os.getpid()) - before_s, 0), 2)
+
+    async def measure_start() -> None:
+        nonlocal start_s, start_cpu_s
+        began = trio.current_time()
+        while not progress.ok:  # noqa: ASYNC110 - a child publishes its progress without a signal
+            await trio.sleep(REFRESH_S)
+        start_s, start_cpu_s = round(trio.current_time() - began, 2), used_s()
 
     async def show(display: trio.CancelScope) -> None:
         with display:
@@ -29,11 +43,15 @@ def run_monitored(
         display = trio.CancelScope()
         async with trio.open_nursery() as monitoring:
             monitoring.start_soon(watch_space, directory.path)
+            monitoring.start_soon(measure_start)
             if shows_progress:
                 monitoring.start_soon(show, display)
             observed = await work(progress, display)
             monitoring.cancel_scope.cancel()
-        return observed
+        setting = replace(
+            observed.setting, start_s=start_s, start_cpu_s=start_cpu_s, cpu_s=used_s()
+        )
+        return replace(observed, setting=setting)
 
     with reporting_full_disk(directory.path), bare_errors(InputError):
         return trio.run(monitor)

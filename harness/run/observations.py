@@ -300,7 +300,10 @@ class Setting:
     """The variables of a CI job that a run in virtual time did not get."""
     reused: str | None = None
     cached: list[str] = field(default_factory=list)
-    """See `RunResult` for both."""
+    start_s: float = 0.0
+    start_cpu_s: float = 0.0
+    cpu_s: float = 0.0
+    """See `RunResult` for these five."""
     check_s: float | None = None
     more_time: str = ""
     is_in_search: bool = False

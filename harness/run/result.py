@@ -207,7 +207,9 @@ class Searched(Struct, frozen=True, kw_only=True):
     a `name`, what is `done` of its `amount` in some `unit`, the `missing` targets, the estimated `cpu_s` of the
     rest, and the `reason` for giving up. `owed` is also at the top level."""
     costly_start_s: float | None = None
-    """If the runs were made longer because their start is costly, its estimated CPU time for one node."""
+    """If the runs were made longer because their start is costly, its CPU time for one node."""
+    start_share: float = 0.0
+    """The share of the finished runs' time that went into starting the cluster."""
 
 
 class Layout(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -326,7 +328,10 @@ class RunResult(Struct, frozen=True, kw_only=True):
     checking_s: float = 0.0
     """The lengths of healing with the final reads, and of the check."""
     cpu_s: float = 0.0
-    """In a search or a suite, the real CPU time of all processes of the run."""
+    """The real CPU time of all processes of the run. In a search or a suite, it includes the check."""
+    start_s: float = 0.0
+    start_cpu_s: float = 0.0
+    """The real time and the CPU time until the first request succeeded, or 0 if they were not measured."""
     findings: list[Finding] = []
     """All that the result shows, with the most serious first. That one has decided the outcome."""
     failures: list[str] = []

@@ -30,9 +30,12 @@ def about_rounds(search: Searched, *, is_verbose: bool) -> Iterator[tuple[str, s
     """Yield the lines of a summary, each with its label."""
     if search.round_share is None:
         return
-    if search.costly_start_s:
-        cost = f"about {search.costly_start_s:.0f} CPU s"
-        yield "costly start", f"a node takes {cost} to start, so gong has made the runs longer"
+    if search.costly_start_s is not None:
+        share = f"{search.start_share:.0%}"
+        yield (
+            "costly start",
+            f"gong has made the runs longer, and starting took {share} of their time",
+        )
     yield "rounds", _progress(search, search.round_share)
     if is_verbose:
         yield from _labelled("remaining", [_described(each, None) for each in search.owed])

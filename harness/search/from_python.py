@@ -19,11 +19,11 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import pickled_test
 from gong.harness.run.user_tests.references import UNNAMED
-from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.planning import Trial, try_out
 from gong.harness.search.running import Search
 from gong.harness.search.stored import read_failures
 from gong.harness.search.tally import Tally
+from gong.harness.workers.cpu_meter import CpuMeter
 from gong.harness.workers.local import reusing_workers
 from gong.harness.workers.placement import place_runs
 

@@ -1,5 +1,6 @@
 """Store the failure of a finished run as a regression test, as a search with `--failures` does."""
 
+import dataclasses
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -27,13 +28,16 @@ def keep_failure(run: Path, folder: Path) -> Path:
     )
     earlier = read_failures(folder)
     with as_input_error(OSError, where="--failures"):
-        file = store_failure(folder, scenario, origin_of(prepared, chosen))
+        origin = origin_of(prepared, chosen)
+        file = store_failure(folder, scenario, origin, run)
         added = read_failures(folder)[file]
-        for path, other in earlier.items():
+        for other in earlier.values():
             # A search has stored the same run with the faults that it was given.
-            if other.faults and replace(other, faults=None) == added:
+            same = replace(other, faults=None, run=added.run, recurrence=added.recurrence)
+            if other.faults and same == added:
                 file.unlink(missing_ok=True)
-                file = path
+                named = dataclasses.replace(origin, faults=other.faults)
+                file = store_failure(folder, scenario, named, run)
         if scenario.signature.needs is not None or is_shrunk(run):
             remove_larger(file)
     return file

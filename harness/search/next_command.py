@@ -31,7 +31,9 @@ class CommandLine:
     ) -> str | None:
         """Return the next command, or None if that depends on a decision of the user."""
         if result.outcome == "failed":
-            return to_check(checked.source) if checked and checked.has_recurred else result.next
+            if checked and checked.has_recurred:
+                return to_check(checked.source, checked.recurrence)
+            return result.next
         if any(masked(each) != each for each in self.settings):  # results are stored and shared
             return None
         if result.outcome == "passed":
@@ -41,8 +43,6 @@ class CommandLine:
         if lacks_time or kinds == [Kind.INCOMPLETE_ROUNDS]:
             return self._longer(tally)
         if checked and not (tally.problem or result.findings_of("suspect")) and result.ok:
-            if checked.lacks_environment:
-                return None
             if checked.needs_more_runs:
                 return self._longer(tally, checked.shortfall)
             return self._new_search(checked)

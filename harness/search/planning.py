@@ -34,6 +34,7 @@ from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
+from gong.harness.search.exact_run import exact_replay
 from gong.harness.search.gaps import gap
 from gong.harness.search.machine import MachineLimits, limits_of
 from gong.harness.search.replacements import Replacements, calls_in
@@ -155,12 +156,27 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
             _require_suitable(failure, run, origin, given)
             scenario = _fitted(failure, chosen, origin)
             usual = job.with_options(seed=trial.seed, virtual_time=trial.is_virtual)
-            prepare_job(Attempt(scenario, 0).job(usual), test)
+            today = prepare_job(Attempt(scenario, 0).job(usual), test).options
         except InputError as refusal:
             trial.leave_out(path, str(refusal), is_own=bool(own))
         else:
-            trial.retries.append(Retry(path, scenario, is_required=bool(own)))
+            first = _exact_replay_of(path, failure, today, origin) if own else None
+            rate = failure.recurrence or Recurrence()
+            trial.retries.append(
+                Retry(path, scenario, first=first, is_required=bool(own), recurrence=rate)
+            )
     return trial
+
+
+def _exact_replay_of(
+    file: Path, failure: StoredFailure, today: RunOptions, origin: Origin
+) -> Job | None:
+    if failure.run is None or not (job := exact_replay(run := file.parent / failure.run, today)):
+        return None
+    # The run also has the steps after its failure, which the search may have ruled out.
+    kinds = {each.kind for each in RunDirectory(run).read_plan() or ()}
+    is_allowed = origin.faults in {None, failure.faults} or kinds <= {s.kind for s in failure.steps}
+    return job if is_allowed else None
 
 
 def try_check(job: Job, retry: Retry) -> Trial:
@@ -214,6 +230,8 @@ def check_of(
         named=named,
         recurrence=result.recurrence or Recurrence(),
         has_own_environment=has_own_environment,
+        stored_cpu_s=result.cpu_s,
+        real_s=0 if result.virtual_time else result.start_s + result.seconds + result.healing_s,
     )
     if shell := read_shell(run):
         # These give a replay the secrets that the run had in its settings, so they change nothing.

@@ -11,6 +11,7 @@ import trio
 
 from gong.checker.budget import sharing_memory
 from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.diagnosis.next_step import to_check
 from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.files.scratch import scratch_directory
@@ -19,6 +20,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.planning import check_of
 from gong.harness.search.retries import Retry
+from gong.harness.workers.budget import Budget
 from gong.harness.workers.local import run_in_child
 from gong.node.runtime.nursery import bare_errors
 
@@ -33,16 +35,18 @@ _RUNS_MAX: Final = 20
 class _Measurement:
     retry: Retry
     usual: Job
+    budget: Budget
     show_progress: Callable[[str], None]
     failed: int = 0
 
     @property
     def recurrence(self) -> Recurrence:
-        return Recurrence(failed=self.failed, passed=self.retry.times_reached)
+        run_cpu_s = round(self.retry.run_cpu_s, 2)
+        return Recurrence(failed=self.failed, passed=self.retry.times_reached, run_cpu_s=run_cpu_s)
 
-    async def run(self, out: Path, jobs: int, budget_s: float) -> None:
-        with bare_errors(InputError), trio.move_on_after(budget_s):
-            async with until_signal(), trio.open_nursery() as working:
+    async def run(self, out: Path, jobs: int) -> None:
+        with bare_errors(InputError):
+            async with until_signal(), self.budget.until_spent(), trio.open_nursery() as working:
                 # Each finishes its run. Cancelling the slower ones would favour those that fail early.
                 for _ in range(min(jobs, _FAILURES)):
                     working.start_soon(self._work, out)
@@ -54,6 +58,7 @@ class _Measurement:
             job = replace(job, report="never", allowance=Allowance(is_in_search=True))
             result = await run_in_child(job, out)
             retry.add(result)
+            self.budget.meter.add_run(result.cpu_s)
             self.failed += retry.scenario.may_be(result)
             if result.run is not None:
                 shutil.rmtree(result.run)
@@ -67,23 +72,24 @@ class _Measurement:
 
 
 def measure_recurrence(
-    run: Path, *, budget_s: float, jobs: int, show_progress: Callable[[str], None]
+    run: Path, *, budget: Budget, jobs: int, show_progress: Callable[[str], None]
 ) -> Recurrence:
     """Perform the runs of a check of a run in virtual time. Ctrl-C ends that early. Raises InputError."""
     retry, usual = check_of(run, {}, has_own_environment=False)
     usual = replace(usual, import_path=tuple(import_path_of(run)))
     retry.started = 1  # the first run of a check is the one that has failed
-    measurement = _Measurement(retry, usual, show_progress)
+    measurement = _Measurement(retry, usual, budget, show_progress)
     with (
         as_input_error(OSError, where=str(run.parent)),
         scratch_directory(run.parent) as out,
         sharing_memory(jobs),
     ):
-        trio.run(measurement.run, out, jobs, budget_s)
+        trio.run(measurement.run, out, jobs)
     return measurement.recurrence
 
 
 def store_recurrence(run: Path, recurrence: Recurrence) -> None:
     """Add a measurement to the result of a run, where the check of its fix reads it."""
     directory = RunDirectory(run)
-    directory.write_result(msgspec.structs.replace(directory.read_result(), recurrence=recurrence))
+    result, following = directory.read_result(), to_check(run, recurrence)
+    directory.write_result(msgspec.structs.replace(result, recurrence=recurrence, next=following))

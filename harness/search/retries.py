@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import structs
 
 from gong.findings import Column, Finding, Kind
-from gong.harness.diagnosis.recurrence import RUNS_MIN, Recurrence
+from gong.harness.diagnosis.recurrence import OVERTIME_RUNS_MAX, RUNS_MIN, Recurrence
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
@@ -17,8 +17,6 @@ from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.search.replacements import Replacements
 from gong.harness.search.scenario import Attempt, Scenario, job_with_same_kinds, reached_by
 
-_OVERTIME_RUNS_MAX: Final = 40
-"""A check that needs more runs than this ends with its time, and says how long it would take."""
 _RUNS_PER_REACH: Final = 3
 """A check whose time is up goes on for this many runs for each one that has to reach the steps."""
 _STORED_RUNS_MIN: Final = 6
@@ -63,7 +61,11 @@ class Retry:
     removed may cause the same failure through a second bug."""
     why_no_original: str = ""
     """Why that run cannot be tried."""
+    stored_cpu_s: float = 0.0
+    real_s: float = 0.0
+    """What the run that failed has cost, and how long it took if it was in real time."""
     started: int = 0
+    discarded: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
     has_recurred: bool = False
     """Whether a run has failed in the same way."""
@@ -75,6 +77,7 @@ class Retry:
     """How many runs had started when gong learned which calls the fix has replaced."""
     _without_effect: dict[str, str] = field(default_factory=dict)
     """The faults that were injected in vain, each with what it should have affected."""
+    _cpu_s: float = 0.0
     _seen: set[str] = field(default_factory=set)
     _obstacles: set[str] = field(default_factory=set)
     """Events that seem to be gone. Waiting for one uses up the time of the later steps, which may be
@@ -119,8 +122,12 @@ class Retry:
         return attempt.job(usual)
 
     def is_misled(self, job: Job, result: RunResult) -> bool:
-        """Return whether a run is suspect only because it has replayed the few requests of a shrunk run."""
-        return _has_doubts_of_load(result) and job.replay is not None and is_shrunk(self.source)
+        """Return whether a run has not passed only because it has replayed the few requests of a shrunk run."""
+        if job.replay is None or not is_shrunk(job.replay):
+            return False
+        # Without its requests, a system may seem to be down.
+        seems_down = result.anomaly in {Kind.UNAVAILABLE, Kind.NO_PROGRESS}
+        return _has_doubts_of_load(result) or (seems_down and not self.scenario.may_be(result))
 
     def with_full_load(self, job: Job, result: RunResult) -> Job | None:
         """Return the run to perform instead of one that may be suspect only because it was cut short.
@@ -134,6 +141,7 @@ class Retry:
     def add(self, result: RunResult) -> None:
         """Count a run. One that is undecided or lacks a check shows nothing, whatever it has reached."""
         self.outcomes[result.outcome] += 1
+        self._cpu_s += result.cpu_s
         self.has_recurred |= self.scenario.is_shown_by(result)
         if not self.replaced.successors(self.scenario):
             self._started_before_aiming = self.started
@@ -159,6 +167,13 @@ class Retry:
         return sum(runs for reached, runs in self._passes.items() if not reached.isdisjoint(places))
 
     @property
+    def run_cpu_s(self) -> float:
+        """What a run costs, or 0 if that is unknown."""
+        if self._cpu_s:
+            return self._cpu_s / self.outcomes.total()
+        return self.recurrence.run_cpu_s or self.stored_cpu_s
+
+    @property
     def passes(self) -> int:
         """The number of runs that passed with the checks that had failed."""
         return self._passes.total()
@@ -174,26 +189,32 @@ class Retry:
     @property
     def is_verified(self) -> bool:
         """Whether enough runs have passed to count as evidence of a fix."""
-        is_blocked = self.lacks_environment or self._lacks_pass_of_original
-        return self._has_enough_runs and not is_blocked
+        return self._has_enough_runs and not self._lacks_pass_of_original
 
     @property
-    def lacks_environment(self) -> bool:
-        """Whether a changed variable rules out the answer that the failure is fixed."""
-        return bool(self.changed_variables) and not self.has_own_environment
+    def open_decision(self) -> str | None:
+        """What the user must decide before a check, because no run could show a fix otherwise."""
+        if self.has_own_environment or not self.changed_variables:
+            return None
+        return (
+            f"this shell differs from that of the run that failed in "
+            f"{first_names(self.changed_variables)}. Restore those variables, or pass "
+            "--own-environment if the bug does not depend on them, or if they are the fix"
+        )
 
     @property
     def _has_enough_runs(self) -> bool:
-        return self.times_reached >= self._reached_min and not self._untried_successors()
+        return self.times_reached >= self.reached_min and not self._untried_successors()
 
     @property
-    def _reached_min(self) -> int:
+    def reached_min(self) -> int:
+        """How many runs must reach the steps and pass."""
         return self.recurrence.runs_needed if self.scenario.anomaly else RUNS_MIN
 
     @property
     def shortfall(self) -> float:
         """How many times as long the check would have to be."""
-        return self._reached_min / max(self.times_reached, 1)
+        return self.reached_min / max(self.times_reached, 1)
 
     def _untried_successors(self) -> list[str]:
         successors = self.replaced.successors(self.scenario).values()
@@ -215,16 +236,14 @@ class Retry:
             return self.has_answer
         if self._has_enough_runs and outcomes["passed"] >= outcomes["undecided"]:
             return not self._owes_original
-        if self.lacks_environment:
-            return runs > 0
-        if self._reached_min > _OVERTIME_RUNS_MAX:
+        if self.reached_min > OVERTIME_RUNS_MAX:
             return runs >= RUNS_MIN
         if successors := self.replaced.successors(self.scenario):
-            least = self._reached_min if self.times_reached else RUNS_MIN
+            least = self.reached_min if self.times_reached else RUNS_MIN
             needed = max(least, *map(len, successors.values()))
             return runs >= self._started_before_aiming + _RUNS_PER_REACH * needed
         # By the third run, one has had extra time to reach the steps.
-        return runs >= _RUNS_PER_REACH * (self._reached_min if self.times_reached else 1)
+        return runs >= _RUNS_PER_REACH * (self.reached_min if self.times_reached else 1)
 
     @property
     def needs_more_runs(self) -> bool:
@@ -241,35 +260,41 @@ class Retry:
         return not is_tested and self.outcomes.total() < self.runs_owed
 
     @property
+    def wants_run(self) -> bool:
+        """Whether a stored failure needs more runs than it has had or has in progress, and can use them."""
+        running = self.started - self.discarded - self.outcomes.total()
+        most = _RUNS_PER_REACH * (self.reached_min if self.times_reached else RUNS_MIN)
+        is_short = self.times_reached + running < self.reached_min
+        return is_short and self.started < most and not self.outcomes["failed"]
+
+    @property
     def runs_owed(self) -> int:
         """How many runs a search spends on reaching the steps, even if its time is up."""
         return _STORED_RUNS_MIN if self.is_required else 1
 
     def why_untested(self) -> str:
         """Say why the runs are too little evidence."""
-        if self.lacks_environment and self.times_reached:
-            return self._other_shell
         if self._has_enough_runs and (original := self.original):
             return (
                 f"the shrunk steps no longer fail, but those of the original run {original.source} "
                 f"passed in {original.passes} of the {RUNS_MIN} runs that a check gives them"
             )
-        return self._why_too_few_passes()
+        return self._why_too_few_passes("this check")
 
-    def _why_too_few_passes(self) -> str:
+    def _why_too_few_passes(self, subject: str) -> str:
         runs = count_of(self.outcomes.total(), "run")
         if self._skipped and self._passes.total() < self._skipped.total():
             [(check, skips)] = self._skipped.most_common(1)
             return (
                 f"the failure was found by {check}, which did not run again in {skips:,} of "
-                f"{runs}; a check of a fix needs {self._reached_min} runs that pass with it"
+                f"{runs}; a check of a fix needs {self.reached_min} runs that pass with it"
             )
         if untried := self._untried_successors():
             return f"no run that passed reached {untried[0]}, which is new, in {runs}"
         if self.times_reached:
             return (
-                f"the steps were reached only {times(self.times_reached)} in {runs}, and this "
-                f"check needs {self._reached_min:,}, because {self._rarity}"
+                f"the steps were reached only {times(self.times_reached)} in {runs}, and "
+                f"{subject} needs {self.reached_min:,}, because {self.rarity}"
             )
         if not (missed := [goal for goal in self.scenario.goals if goal not in self._seen]):
             return f"the steps were not all reached with a verdict in {runs}"
@@ -286,27 +311,22 @@ class Retry:
         return f"the code no longer reaches the steps: {runs} did not reach {missed[0]}{more}"
 
     @property
-    def _other_shell(self) -> str:
-        return (
-            f"this shell differs from that of the run that failed in "
-            f"{first_names(self.changed_variables)}. Restore those variables, or pass "
-            "--own-environment if the bug does not depend on them, or if they are the fix"
-        )
-
-    @property
-    def _rarity(self) -> str:
+    def rarity(self) -> str:
+        """The reason for `reached_min`."""
         if not (runs := self.recurrence.runs):
             return "`gong shrink` has not measured how often the failure recurs"
         return f"the failure recurred in {self.recurrence.failed} of {count_of(runs, 'run')}"
 
-    def announcements(self) -> list[str]:
-        """Say before the first run what may make the check useless, or longer than its time."""
-        if self.lacks_environment:
-            return [f'this check cannot answer "Fixed": {self._other_shell}']
-        notes = self.notes_on_variables(has_failed=True)
-        if self._reached_min > RUNS_MIN:
-            notes.append(f"this check needs {self._reached_min:,} runs, because {self._rarity}")
-        return notes
+    def notes_on_too_few_runs(self, limit: str) -> list[str]:
+        """Say if a stored failure has had too few runs to show its bug. `limit` is the flag to raise."""
+        if self.times_reached >= self.reached_min:
+            return []
+        note = (
+            f"the stored failure {self.source} may still occur: {self._why_too_few_passes('gong')}"
+        )
+        return [
+            f"{note}. Half of the search was too short; raise {limit}" if self.wants_run else note
+        ]
 
     def notes_on_variables(self, *, has_failed: bool) -> list[str]:
         """Name the variables that may explain the answer."""
@@ -336,7 +356,7 @@ class Retry:
         elif self.why_no_original:
             lines.append(f"The steps of the original run were not tried: {self.why_no_original}.")
         if self.recurrence.runs:
-            lines.append(f"Before the fix, {self._rarity}.")
+            lines.append(f"Before the fix, {self.rarity}.")
         return lines
 
     def evidence(self) -> str:

@@ -51,8 +51,9 @@ _STARVED: Final = (
 )
 _CPU_POLL_S: Final = 0.25
 _STORED_SHARE: Final = 0.5
-_STORED_RUNS_MAX: Final = 30
-"""Stored failures get this share of the time, but at least one run each, and at most so many."""
+"""Stored failures get at most this share of the time, but at least one run each."""
+_COSTLY_SHARE: Final = 1.25
+"""If the start is costly, the runs in progress may go on until this multiple of the limits."""
 _REQUIRED_SHARE: Final = 2.0
 """A search may use this multiple of its limits for its stored failures and named faults."""
 _TOKEN_LIMIT_S: Final = 1.0
@@ -150,7 +151,7 @@ class Search:
         async def work(number: int) -> None:
             # A run in real time needs two cores.
             while not (self._why_real_time and number % 2):
-                await self._wait_needed()
+                await self._wait_needed(began)
                 seed = self.recorder.take_seed()
                 await self._try_seed(seed, out, elapsed_s=trio.current_time() - began)
                 self._run_ended.set()
@@ -207,12 +208,22 @@ class Search:
     @property
     def _limit(self) -> str:
         """The flag of the limit that has ended the search."""
-        return "--cpu" if self.tally.used_share(0) >= 1 else "--time"
+        tally = self.tally
+        return "--cpu" if tally.used_share(0) > tally.seconds / tally.limit_s else "--time"
 
-    async def _wait_needed(self) -> None:
-        """Wait while the runs in progress may suffice for the last round."""
-        while self.tally.rounds and (not self.tally.rounds.needs_run or self._spares_cpu):
+    async def _wait_needed(self, began: float) -> None:
+        """Wait while the runs in progress may suffice for the last round, or for the rest of the time."""
+        tally = self.tally
+        while (tally.rounds and (not tally.rounds.needs_run or self._spares_cpu)) or (
+            tally.unfinished and self._lacks_time(trio.current_time() - began)
+        ):
             await self._run_ended.wait()
+
+    def _lacks_time(self, elapsed_s: float) -> bool:
+        """Return whether a further run would hardly get past its costly start."""
+        tally = self.tally
+        is_free = not self.checked and tally.starts.are_costly and self._has_required_runs()
+        return is_free and tally.starts.lack_time(tally.rest(elapsed_s))
 
     @property
     def _spares_cpu(self) -> bool:
@@ -234,17 +245,19 @@ class Search:
             job = retry.next_job(job)
         else:
             self._new_runs += 1
-            job = self._with_experience(job, seed)
+            job = self._with_experience(job, seed, elapsed_s)
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out, may_use_real_time=self._may_change and not retry)
         if retry and (longer := retry.with_full_load(job, result)):
             result = await self._perform(longer, out)
         if retry and retry.is_misled(job, result):
+            retry.discarded += 1
             return
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
             if real := await self._in_real_time(sign, result, job, out):
                 result = real
             elif self._why_real_time:  # another job has made the change
+                self.tally.planned_s.pop(seed, None)
                 if self.tally.rounds:
                     self.tally.rounds.finish(seed, None)
                 return
@@ -267,12 +280,12 @@ class Search:
         """The kinds that cannot reach these nodes on this machine."""
         return self.trial.machine.proxied_faults if self.tally.has_idle_links else frozenset()
 
-    def _with_experience(self, job: Job, seed: int) -> Job:
+    def _with_experience(self, job: Job, seed: int, elapsed_s: float) -> Job:
         """Tell a new run what this search and those that it continues have tried."""
         recorder = self.recorder
         recorded = recorder.record.already_tried() if recorder.earlier_runs else ()
         experience = dataclasses.replace(
-            self.tally.start_new_run(seed),
+            self.tally.start_new_run(seed, elapsed_s),
             earlier_choices=recorder.earlier_choices,
         )
         job = job.with_options(already_tried=(*recorded, *self.tally.tried))
@@ -299,6 +312,8 @@ class Search:
     def _is_time_up(self, elapsed_s: float) -> bool:
         """Return whether to cancel the runs in progress. The required runs get some more time."""
         tally = self.tally
+        if self._lacks_time(elapsed_s):
+            return not tally.unfinished or tally.used_share(elapsed_s) >= _COSTLY_SHARE
         if self._has_required_runs():
             return tally.used_share(elapsed_s) >= 1
         # A check of a fix has a bounded number of runs, which are like one that has finished.
@@ -362,8 +377,7 @@ class Search:
         if self.tally.rounds and self.tally.rounds.wanted:
             # The length of such a search is unknown, so stored failures take turns with new runs.
             has_time &= sum(retry.started for retry in self.trial.retries) < self._new_runs
-        most = _STORED_RUNS_MAX if has_time else 1
-        waiting = [r for r in self.trial.retries if r.started < most and not r.outcomes["failed"]]
+        waiting = [r for r in self.trial.retries if not r.started or (has_time and r.wants_run)]
         if self._new_runs:
             waiting += [r for r in self.trial.retries if r.needs_run and r.started < r.runs_owed]
         return min(waiting, key=lambda retry: retry.started, default=None)
@@ -394,6 +408,7 @@ class Search:
             if retry.times_reached:
                 said = (f"{retry.source}:", *retry.replacements(), retry.evidence())
                 details.append(" ".join(said))
+                notes += retry.notes_on_too_few_runs(self._limit)
             elif not retry.is_required:
                 notes.append(self._why_untested(retry))
             else:
@@ -468,8 +483,8 @@ class Search:
             file = retry.source
         elif self.failures is not None and not self.checked:
             try:
-                scenario = scenario_of(Path(str(result.run)), {})
-                file = store_failure(self.failures, scenario, self.trial.origin)
+                scenario = scenario_of(run := Path(str(result.run)), {})
+                file = store_failure(self.failures, scenario, self.trial.origin, run)
             except OSError as error:
                 problems.append(f"cannot store the failure in {self.failures}: {error.strerror}")
         return DistinctFailure(

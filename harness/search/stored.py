@@ -15,6 +15,7 @@ from typing import Any, Final, Literal
 import msgspec
 from msgspec.structs import asdict, replace
 
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Moment
 from gong.harness.files.stored_json import read_json
@@ -30,6 +31,8 @@ from gong.harness.planning.options import (
     partial_options,
     validate,
 )
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.search.exact_run import link_to
 from gong.harness.search.scenario import Scenario
 
 _NOT_STORED: Final = {
@@ -50,6 +53,9 @@ class StoredFailure(Scenario, frozen=True, kw_only=True, forbid_unknown_fields=T
     """A name for the test, because several may share a directory."""
     faults: tuple[str, ...] | None = None
     """The faults that the search was given, if any."""
+    run: str | None = None
+    """The run's directory, relative to the file. It may be gone."""
+    recurrence: Recurrence | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,8 +87,8 @@ def read_failures(folder: Path) -> dict[Path, StoredFailure]:
     return found
 
 
-def store_failure(folder: Path, scenario: Scenario, origin: Origin) -> Path:
-    """Write a file whose name follows from its contents, and return its path. Raises OSError."""
+def store_failure(folder: Path, scenario: Scenario, origin: Origin, run: Path) -> Path:
+    """Write a file whose name follows from the scenario of a run, and return its path. Raises OSError."""
     options = {n: v for n, v in scenario.options.items() if n not in _NOT_STORED}
     options["settings"] = without_settings(options["settings"], origin.settings)
     if not scenario.options["virtual_time"]:  # the bug may be a data race
@@ -90,12 +96,20 @@ def store_failure(folder: Path, scenario: Scenario, origin: Origin) -> Path:
     if origin.has_isolation:
         del options["isolation"]
     options = as_stored({name: each for name, each in options.items() if each not in (None, ())})
-    scenario = _without_private_text(replace(scenario, options=options), _private(origin))
+    private = _private(origin)
+    scenario = _without_private_text(replace(scenario, options=options), private)
     failure = StoredFailure(version=1, test=origin.test, faults=origin.faults, **asdict(scenario))
     first = dict.fromkeys(("version", "test"))
     text = _formatted(first | msgspec.to_builtins(failure)).encode()
     words = re.findall(r"[a-z0-9_]+", f"{origin.test.replace('.py', '')} {failure.anomaly}".lower())
     path = folder / f"{'-'.join(words)[:100]}-{sha256(text).hexdigest()[:8]}.json"
+    link, recurrence = link_to(run, folder), RunDirectory(run).read_result().recurrence
+    failure = replace(
+        failure,
+        run=None if private.search(link or "") else link,
+        recurrence=recurrence,
+    )
+    text = _formatted(first | msgspec.to_builtins(failure)).encode()
     unfinished = folder / f".{os.getpid()}-{path.name}"  # another search may be reading
     unfinished.write_bytes(text + b"\n")
     return unfinished.replace(path)

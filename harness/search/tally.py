@@ -1,5 +1,6 @@
 """Add up what the runs of a search have covered, and decide its outcome."""
 
+import dataclasses
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -14,7 +15,7 @@ from gong.findings import Column, Finding, Kind, Level
 from gong.harness.diagnosis.fingerprint import Fingerprint
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import first_that_fits
-from gong.harness.planning.costs import Usage, costs_of
+from gong.harness.planning.costs import Room, Usage, costs_of
 from gong.harness.planning.essentials import subject_of
 from gong.harness.planning.memory import (
     LENGTHENED,
@@ -38,14 +39,16 @@ from gong.harness.run.set_up.producing import SET_UP_PREFIX
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.search.coverage import Coverage
-from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.gaps import gap, hint, why_no_pass
 from gong.harness.search.known import KnownInRuns
+from gong.harness.search.outlook import progress
 from gong.harness.search.remarks import Remarks
 from gong.harness.search.retries import Retry
 from gong.harness.search.rounds.schedule import Rounds
+from gong.harness.search.starts import Rest, Starts
 from gong.harness.search.successes import Successes
 from gong.harness.search.totals import Totals
+from gong.harness.workers.cpu_meter import CpuMeter
 
 _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
@@ -104,6 +107,9 @@ class Tally:
     folder: Path | None = None
     """The directory of the runs that are in progress."""
     named: NamedFaults = field(default_factory=NamedFaults)
+    starts: Starts = field(default_factory=Starts)
+    planned_s: dict[int, float] = field(default_factory=dict)
+    """If the start is costly, the CPU time that each new run in progress will take, by its seed."""
     _cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
     _usages: deque[Usage] = field(default_factory=lambda: deque(maxlen=_MEASURED_MAX))
     _drills: dict[str, dict[int, LastDrill]] = field(default_factory=dict)
@@ -180,6 +186,7 @@ class Tally:
     def add_cost(self, result: RunResult) -> None:
         """Count the CPU time of a run that has finished, even if its result is of no use."""
         self.meter.add_run(result.cpu_s)
+        self.starts.add(result)
         self._usages.append(
             Usage(
                 cpu_s=result.cpu_s,
@@ -187,6 +194,7 @@ class Tally:
                 nodes=result.cluster_size,
                 restarts=result.restarts,
                 seconds=result.seconds + result.healing_s,
+                start_cpu_s=result.start_cpu_s,
             )
         )
         if result.virtual_time is not None:
@@ -195,13 +203,24 @@ class Tally:
         elif result.cpu_s:
             self._cpu_s["runs in real time"] += result.cpu_s
 
-    def start_new_run(self, seed: int) -> Experience:
-        """Return what a run that draws its own options should know. Pass its seed to `add` too."""
-        return Experience(
-            assignment=self.rounds.start(seed) if self.rounds else Assignment(),
-            costs=costs_of(self._usages),
-            drills=dict(self._drills),
+    def rest(self, elapsed_s: float) -> Rest:
+        """Return what is left of the limits for another run."""
+        if self.cpu_limit_s == inf:
+            return Rest(seconds=self.limit_s - elapsed_s)
+        promised_s = self.starts.finished_cpu_s + sum(self.planned_s.values())
+        return Rest(
+            self.cpu_limit_s - max(self.meter.total_s(), promised_s), self.limit_s - elapsed_s
         )
+
+    def start_new_run(self, seed: int, elapsed_s: float = 0.0) -> Experience:
+        """Return what a run that draws its own options should know. Pass its seed to `add` too."""
+        assignment = self.rounds.start(seed) if self.rounds else Assignment()
+        # A long run with one named fault would take the time of all the others.
+        room = self.starts.room(self.rest(elapsed_s)) if self.named.had_their_runs else Room()
+        costs = dataclasses.replace(costs_of(self._usages), room=room)
+        if costs.has_costly_start(nodes := assignment.nodes or max(self._sizes, default=1)):
+            self.planned_s[seed] = nodes * self.starts.node_cpu_s + costs.allowance_s(nodes)
+        return Experience(assignment=assignment, costs=costs, drills=dict(self._drills))
 
     def allowance(self, mark: Path, *, is_length_drawn: bool) -> Allowance:
         """Return the limits of the next run, so that no single run uses up the search."""
@@ -274,6 +293,7 @@ class Tally:
         return [each for each in held if id(each) not in needed]
 
     def _add_new_run(self, result: RunResult, seed: int) -> None:
+        self.planned_s.pop(seed, None)
         self.named.add(result.choices)
         self._add_drill(result)
         has_vote = not (_lacked_only_a_target(result) or _was_cut_short_as_known(result))
@@ -288,7 +308,8 @@ class Tally:
 
     def _add_drill(self, result: RunResult) -> None:
         if result.handover and result.faults and (recipe := recipe_of(result.choices)):
-            trial_s = result.cpu_s / sum(result.faults.values())
+            start_s = result.start_cpu_s if self.starts.are_costly else 0.0
+            trial_s = max(result.cpu_s - start_s, 0) / sum(result.faults.values())
             last = LastDrill(result.handover, result.choices, trial_s)
             self._drills[recipe] = self._drills.get(recipe, {}) | {result.cluster_size: last}
 
@@ -421,11 +442,10 @@ class Tally:
             injections=self._totals.counts["injections"],
             cpu_s=self._cpu_parts(),
             kept=[*places.values()],
+            start_share=round(self.starts.share, 3),
         )
-        costs = costs_of(self._usages)
-        # An early estimate may have blamed the start by mistake.
-        if self._choices.get(LENGTHENED) and costs.stretch(max(self._sizes, default=1)) > 1:
-            searched = replace(searched, costly_start_s=round(costs.first_start_s, 1))
+        if self._choices.get(LENGTHENED) and self.starts.are_costly:
+            searched = replace(searched, costly_start_s=round(self.starts.node_cpu_s, 1))
         return self.rounds.added_to(searched) if self.rounds else searched
 
     def result(
@@ -492,7 +512,9 @@ class Tally:
             search=searched,
         ).with_findings(conclusion.shown())
 
-    def progress_line(self, elapsed_s: float, checking: int = 0) -> str:
+    def progress_line(
+        self, elapsed_s: float, checking: int = 0, checked: Retry | None = None
+    ) -> str:
         """Describe how far the search has come. The last parts are left out if they do not fit."""
         parts = [f"{self.outcomes['passed']:,} passed"]
         if self.failures:
@@ -513,6 +535,8 @@ class Tally:
         if self.cpu_limit_s < inf:
             used += f", {_of_limit(self.meter.total_s(), self.cpu_limit_s)} CPU s"
         doing = "finishing required runs" if self.used_share(elapsed_s) > 1 else "searching"
+        if checked:
+            doing, parts = "checking the fix", [*progress(checked), *parts]
         ends = range(len(parts), 0, -1)
         return first_that_fits([f"{doing}, {used}: {', '.join(parts[:end])}" for end in ends])
 

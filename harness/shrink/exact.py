@@ -4,8 +4,10 @@ import shlex
 import shutil
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
-from math import ceil, inf
+from functools import partial
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,8 +20,9 @@ from gong.findings import Finding, Kind, Level
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.attribution import set_up_of
 from gong.harness.diagnosis.failure import locate_failure
-from gong.harness.diagnosis.next_step import to_check, to_shrink_again
+from gong.harness.diagnosis.next_step import to_check
 from gong.harness.diagnosis.sequence import request_story
+from gong.harness.errors import InputError
 from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import visible
@@ -41,8 +44,9 @@ from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay, all_at_once, replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.timeline.faults import Fault, faults_of
+from gong.harness.workers.budget import Budget
 from gong.harness.workloads import Request
-from gong.history import Operation, load
+from gong.history import HistoryError, Operation, load
 from gong.history.analysis import NS_PER_S
 
 _LATE_S: Final = 0.05
@@ -50,6 +54,12 @@ _LATE_S: Final = 0.05
 _COST_FACTOR, _COST_MIN_S = 3, 10.0
 """An attempt is stopped once it has taken so much longer than the original, which leaves room for a
 busy machine. A candidate that is costlier is of no use, and one that hangs would use up the budget."""
+_RESERVED_RUNS, _RESERVE_MAX = 25, 0.3
+"""The cost of so many runs, but at most this share of the budget, is left for replaying the result and
+for measuring its recurrence. The runs of that measurement have the full load."""
+_REPLAYS, _COSTLY = 2, 0.05
+"""The result is replayed so often by default, unless a run takes this share of the budget. The rest is
+then better spent on its recurrence, which can save the check of a fix a dozen runs."""
 
 
 @dataclass(kw_only=True)
@@ -63,6 +73,7 @@ class ExactShrinking:
     topology: Topology
     directory: Path
     jobs: int
+    budget: Budget
     show_progress: Callable[[str], None]
     _attempts: list[Attempt] = field(default_factory=list)
     _original: Parts | None = None
@@ -70,23 +81,27 @@ class ExactShrinking:
     _replays: list[RunResult] = field(default_factory=list)
     _difference: str | None = None
     _is_late: bool = False
+    _has_replayed: bool = False
+    """Whether the unchanged run has had its attempt."""
     _others: list[Attempt] = field(default_factory=list)
     """The first attempt of each different failure. Its run is kept."""
     _limit_s: float = inf
+    _costs: dict[str | None, float] = field(default_factory=dict)
+    """The share of the budget that was spent during each run."""
     _has_stopped_any: bool = False
     """Whether an attempt took too long. It does not show that the failure needs what it lacked."""
     _began: float = 0.0
     _fingerprint: str | None = None
 
-    def shrink(self, *, budget_s: float, schedules: int, replays: int) -> dict[str, Any]:
+    def shrink(self, *, schedules: int, replays: int | None, uses_budget: bool) -> dict[str, Any]:
         """Return the fields of `gong shrink --json` that describe the search."""
-        trio.run(self._until_interrupted, budget_s, schedules, replays)
+        trio.run(partial(self._until_interrupted, schedules, replays, uses_budget=uses_budget))
         self._remove_others()
         self._mark_as_shrunk()
         for each in (*self._others, *([self._search.failure] if self._search else ())):
             with surviving("write the report"):
                 write_run_report(Path(str(each.run)))
-        return self._result(budget_s)
+        return self._result()
 
     def _mark_as_shrunk(self) -> None:
         """Add the size of the original to the best run, whose report then explains the failure."""
@@ -98,32 +113,71 @@ class ExactShrinking:
             is_minimal = self._search.needs_its_faults and not self._has_stopped_any
             self._fingerprint = str(mark_as_smallest(path, original, is_minimal=is_minimal))
 
-    async def _until_interrupted(self, budget_s: float, schedules: int, replays: int) -> None:
-        began = self._began = trio.current_time()
+    async def _until_interrupted(
+        self, schedules: int, replays: int | None, *, uses_budget: bool
+    ) -> None:
+        self._began = trio.current_time()
         async with until_signal():
-            with trio.move_on_after(budget_s) as budget:
-                attempt, self._original = await self._perform(None)
-                if self._original is None:
+            async with self.budget.until_spent() as spending:
+                if (search := await self._begin(schedules)) is None:
                     return
-                self._search = search = ExactSearch(
-                    perform=self._perform,
-                    best=self._original,
-                    failure=attempt,
-                    schedules_max=schedules,
-                    jobs=self.jobs,
-                    on_accepted=self._remove_others,
-                )
-                now = trio.current_time()
-                self._limit_s = max(_COST_MIN_S, _COST_FACTOR * (now - began))
-                reserve_s = 3 * ceil(replays / self.jobs) * (now - began)
-                await search.run(budget.deadline - min(reserve_s, (budget.deadline - now) / 2))
+                self._search, search.uses_budget = search, uses_budget
+                await search.run(self.budget, self._reserve)
                 self._mark_as_shrunk()
-                self.show_progress(f"replaying the result {times(replays)}")
-                for done in range(0, replays, self.jobs):
-                    await all_at_once(self._verify, range(min(self.jobs, replays - done)))
-            self._is_late = budget.cancelled_caught
+                replays = replays or (_REPLAYS if self._cost < _COSTLY else 0)
+                if replays and self.budget.used < 1:
+                    self.show_progress(f"replaying the result {times(replays)}")
+                    for done in range(0, replays, self.jobs):
+                        await all_at_once(self._verify, range(min(self.jobs, replays - done)))
+            self._is_late = spending.cancelled_caught
+            if self._is_late and self._search and self._search.stopped_by == "interrupt":
+                self._search.stopped_by = "budget"
+
+    async def _begin(self, schedules: int) -> ExactSearch | None:
+        """Reproduce the failure, at once with an earlier end if possible. That saves the longest run."""
+        stored = self._stored_parts()
+        cuts = [*stored.cuts()][:1] if stored else []
+        for changes in (*(stored.without(cut) for cut in cuts if stored), None):
+            began = trio.current_time()
+            attempt, parts = await self._perform(changes)
+            if parts is None:
+                continue
+            self._original = parts if changes is None else stored
+            self._limit_s = max(_COST_MIN_S, _COST_FACTOR * (trio.current_time() - began))
+            search = ExactSearch(
+                perform=self._perform,
+                best=parts,
+                failure=attempt,
+                schedules_max=schedules,
+                jobs=self.jobs,
+                on_accepted=self._remove_others,
+            )
+            for cut in cuts if changes is None else ():
+                search.reject(cut)
+            return search
+        return None
+
+    def _stored_parts(self) -> Parts | None:
+        """Return what the given run consisted of, unless only its replay can show that."""
+        with suppress(InputError, HistoryError, OSError):
+            result = RunDirectory(self.run).read_result()
+            parts = read_parts(self.run, result, self.standing, self.topology)
+            return parts if parts.requests else None
+        return None
+
+    @property
+    def _cost(self) -> float:
+        """The share of the budget that the best run takes."""
+        assert self._search is not None
+        return self._costs[self._search.failure.run]
+
+    def _reserve(self) -> float:
+        """A reserve that is too small for one run with the full load would be wasted."""
+        is_useful = 2 * self._cost < _RESERVE_MAX
+        return min(_RESERVED_RUNS * self._cost, _RESERVE_MAX) if is_useful else 0.0
 
     async def _perform(self, changes: Changes | None) -> tuple[Attempt, Parts | None]:
+        before = self.budget.used
         too_long = Finding(Level.INCOMPLETE, "it took too long", kind=Kind.CUT_SHORT)
         replayed = Replay(RunResult.of_finding(too_long), None)
         with trio.move_on_after(self._limit_s) as limit:
@@ -131,6 +185,9 @@ class ExactShrinking:
         self._has_stopped_any |= limit.cancelled_caught
         attempt, result = Attempt.of(replayed.result), replayed.result
         self._attempts.append(attempt)
+        self.budget.meter.add_run(result.cpu_s)
+        self._costs[attempt.run] = self.budget.used - before
+        self._has_replayed |= changes is None
         if changes is None and result.virtual_time is not None:
             self._difference = result.virtual_time.difference
         if replayed.path is not None and attempt.fails_like(self.failure):
@@ -167,19 +224,12 @@ class ExactShrinking:
             elif path.name not in kept:
                 shutil.rmtree(path)
 
-    def _next(self, path: str, budget_s: float) -> str:
-        """Needless faults would mislead the search for the cause, and slow down the check of the fix."""
-        assert self._search is not None
-        if self._search.stopped_by == "budget" and not self._search.needs_its_faults:
-            return to_shrink_again(path, "--budget", budget_s)
-        return to_check(path)
-
-    def _result(self, budget_s: float) -> dict[str, Any]:
+    def _result(self) -> dict[str, Any]:
         search, replays = self._search, self._replays
         virtual = [each.virtual_time for each in replays if each.virtual_time]
         failures = sum(Attempt.of(r).fails_like(self.failure) for r in replays)
         differences = (*(each.difference for each in virtual), self._difference)
-        unstarted = None if self._attempts else "budget" if self._is_late else "interrupt"
+        unstarted = "budget" if self._is_late else None if self._has_replayed else "interrupt"
         path = search and search.failure.run
         best = RunDirectory(Path(path)).read_result() if path else None
         faults = faults_of(load(RunDirectory(Path(path)).history)) if path else []
@@ -205,7 +255,7 @@ class ExactShrinking:
             "shrunk": path,
             "fingerprint": self._fingerprint,
             "other_failures": [each.as_json() for each in self._others],
-            "next": path and self._next(path, budget_s),
+            "next": path and to_check(path),
         }
 
 

@@ -11,12 +11,11 @@ from dataclasses import dataclass, field
 from itertools import islice, takewhile
 from typing import Final, Literal
 
-import trio
-
 from gong.harness.run.stored.changes import Changes
 from gong.harness.shrink.removals import Parts, Removal
 from gong.harness.shrink.replays import all_at_once
 from gong.harness.shrink.search import Attempt
+from gong.harness.workers.budget import Budget
 
 _PATIENCE: Final = 3
 """A candidate gets its next schedule after this many other candidates have had theirs."""
@@ -24,6 +23,8 @@ _VAIN_TRIES: Final = 8
 """Once the faults are settled, so many tries for each schedule must remove a tenth of the requests.
 Trying each of the rest would take many minutes, and tell the user little."""
 _FEW_REQUESTS: Final = 10
+_EFFORT_MAX: Final = 8
+"""A search that is to use its budget tries up to this multiple of the usual schedules."""
 
 
 @dataclass(kw_only=True)
@@ -37,26 +38,46 @@ class ExactSearch:
     """The run of `best`."""
     schedules_max: int
     jobs: int
+    uses_budget: bool = False
+    """Whether to go on with more schedules instead of stopping early, unless the run is small."""
     on_accepted: Callable[[], None] = lambda: None
     stopped_by: Literal["budget", "interrupt", "stagnation"] | None = "interrupt"
-    _rejected: list[Removal] = field(default_factory=list)
+    _effort: int = 1
+    """A candidate gets this multiple of `schedules_max`."""
     _tries: Counter[Removal] = field(default_factory=Counter)
     """The number of schedules with which each removal has been tried."""
     _milestone: int = 0
     """The number of requests after the last real progress."""
     _vain_tries: int = 0
 
-    async def run(self, deadline: float) -> None:
-        """Shrink the run until no candidate is left, it hardly gets smaller, or the deadline has come."""
-        with trio.move_on_at(deadline) as budget:
-            while batch := self._next_tries():
-                if self._vain_tries >= _VAIN_TRIES * self.schedules_max:
-                    self.stopped_by = "stagnation"
-                    return
-                requests = {each.name for each in self.best.requests}
-                await self._try(batch)
-                self._note_progress(sum(bool(each.parts & requests) for each, _ in batch))
-        self.stopped_by = "budget" if budget.cancelled_caught else None
+    async def run(self, budget: Budget, reserve: Callable[[], float] = lambda: 0.0) -> None:
+        """Shrink the run until no candidate is left, it hardly gets smaller, or the budget is spent."""
+        async with budget.until_spent(reserve) as spending:
+            reason = await self._shrink()
+            while self._may_try_harder:
+                self._effort *= 2
+                reason = await self._shrink()
+            self.stopped_by = reason
+        if spending.cancelled_caught:
+            self.stopped_by = "budget"
+
+    async def _shrink(self) -> Literal["stagnation"] | None:
+        while batch := self._next_tries():
+            if self._vain_tries >= _VAIN_TRIES * self.schedules_max * self._effort:
+                return "stagnation"
+            requests = {each.name for each in self.best.requests}
+            await self._try(batch)
+            self._note_progress(sum(bool(each.parts & requests) for each, _ in batch))
+        return None
+
+    @property
+    def _may_try_harder(self) -> bool:
+        is_large = len(self.best.requests) > _FEW_REQUESTS
+        return self.uses_budget and is_large and self._effort < _EFFORT_MAX
+
+    def reject(self, removal: Removal) -> None:
+        """Note that a candidate has been tried elsewhere, and has not failed."""
+        self._tries[removal] += self.schedules_max
 
     def _note_progress(self, tries: int) -> None:
         requests = len(self.best.requests)
@@ -69,20 +90,26 @@ class ExactSearch:
     @property
     def needs_its_faults(self) -> bool:
         """Whether the best run has not failed without any one of its kinds of fault and step."""
+        rejected = self._rejected(effort=1)
         return self.stopped_by is None or all(
-            any(map(each.includes, self._rejected)) for each in self.best.kinds
+            any(map(each.includes, rejected)) for each in self.best.kinds
         )
 
-    def _schedules(self, removal: Removal) -> int:
+    def _rejected(self, *, effort: int) -> list[Removal]:
+        return [each for each, n in self._tries.items() if n >= self._schedules(each, effort)]
+
+    def _schedules(self, removal: Removal, effort: int) -> int:
         """An earlier end disturbs nothing, and a single request is not worth several tries."""
         is_small = len(removal.parts) <= 1 and removal.parts <= {r.name for r in self.best.requests}
-        return 1 if is_small or removal.is_guess else self.schedules_max
+        return 1 if is_small or removal.is_guess else self.schedules_max * effort
 
     def _next_tries(self) -> list[tuple[Removal, int]]:
         """Return a removal and the number of its schedule for each job."""
+        effort = self._effort
+        rejected = self._rejected(effort=effort)
         # A run that lacks more than one that did not fail is unlikely to fail.
-        hopeful = (r for r in self.best.removals() if not any(map(r.includes, self._rejected)))
-        untried = (r for r in hopeful if self._tries[r] < self._schedules(r))
+        hopeful = (r for r in self.best.removals() if not any(map(r.includes, rejected)))
+        untried = (r for r in hopeful if self._tries[r] < self._schedules(r, effort))
         first = dict.fromkeys(islice(untried, self.jobs + _PATIENCE * self.schedules_max))
         if self.best.is_load_free:
             requests = {each.name for each in self.best.requests}
@@ -90,7 +117,7 @@ class ExactSearch:
         tries = [
             (place + _PATIENCE * schedule, removal, schedule)
             for place, removal in enumerate(first)
-            for schedule in range(self._tries[removal], self._schedules(removal))
+            for schedule in range(self._tries[removal], self._schedules(removal, effort))
         ]
         return [each[1:] for each in sorted(tries, key=lambda each: each[0])[: self.jobs]]
 
@@ -113,4 +140,3 @@ class ExactSearch:
                 # A free load may have missed the failure by chance, which the fixed requests can hit.
                 self._tries -= Counter(each for each in self._tries if each.parts)
             self.on_accepted()
-        self._rejected = [each for each, n in self._tries.items() if n >= self._schedules(each)]

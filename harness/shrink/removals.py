@@ -18,6 +18,8 @@ _AROUND_S: Final = 3.0
 """A fault that is tried alone keeps the requests from this long before it until this long after."""
 _LEAD_S: Final = 2.0
 """Faults that come much later are tried at this time, which makes all further runs cheaper."""
+_WORTH_A_CUT: Final = 0.2
+"""A shorter end without faults is not worth a run of its own, because most other candidates lack it too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,22 +143,53 @@ class Parts:
             return
         yield from map(self._all_but, likely[1:])
         # An earlier end changes nothing before it, so a bisection finds the last fault that matters.
-        yield from (_ending(f.start_s - 2 * _STEP_S) for f in _middles(self.faults[1:]))
+        yield from map(_ending_before, _middles(self.faults[1:]))
         yield self._all_but(least_likely)
         yield from _halves(faults)
 
+    def cuts(self) -> Iterator[Removal]:
+        """Yield earlier ends. Nothing changes before an end, so these are the most likely to fail again."""
+        seen_s = inf if self.failed_at_s is None else self.failed_at_s
+        if seen_s < self.load_s:
+            ending = _ending(seen_s)
+            saves_fault = any(each.start_s > ending.end_s for each in self.faults)
+            if saves_fault or ending.end_s < (1 - _WORTH_A_CUT) * self.load_s:
+                yield ending
+        elif not self.suspects:
+            # Only the final checks have seen the failure, so a bisection finds its last trial.
+            later = self.faults[1:]
+            if self.cause_after_s < inf:
+                later = self.faults[len(self._up_to_the_cause) :]
+                yield from map(_ending_before, later[:1])
+                later = later[1:]
+            yield from map(_ending_before, _middles(later))
+
+    @property
+    def _up_to_the_cause(self) -> Plan:
+        """A lost write may be noticed much later, but the first fault after it is the usual cause."""
+        for count, fault in enumerate(self.faults, start=1):
+            if self.ends_s.get(fault, fault.end_s) >= self.cause_after_s:
+                return self.faults[:count]
+        return self.faults
+
+    def _hurrying(self, kept: Plan) -> Iterator[Removal]:
+        """Try some faults without the others and without the time before them, if there is any."""
+        others = frozenset(map(_name, self.faults)) - frozenset(map(_name, kept))
+        if self.is_load_free and (wait_s := self._wait_s(others)) > _LEAD_S:
+            # Such a run shares no schedule with this one, but a short one can afford several.
+            yield Removal(others, is_hurried=True, is_guess=wait_s < self.load_s * 2 / 3)
+
     def _of_faults(self) -> Iterator[Removal]:
-        faults = [_name(each) for each in self.faults]
+        """Drop the earlier trials first, which makes all further runs short."""
+        faults, likeliest = [_name(each) for each in self.faults], self._up_to_the_cause[-1:]
+        yield from self._hurrying(likeliest)
         yield Removal(frozenset(faults))
-        # A lost write may be noticed much later, but the first fault after it is the usual cause.
-        later = (f for f in self.faults if self.ends_s.get(f, f.end_s) >= self.cause_after_s)
-        others = frozenset(faults) - frozenset([*map(_name, later)][:1] or faults[-1:])
-        if self.is_load_free and self._wait_s(others) > _LEAD_S:
-            yield Removal(others, is_hurried=True, is_guess=True)
-        yield Removal(others)
-        yield from _halves(faults)
-        if self.is_load_free:
-            yield Removal(is_hurried=True, is_guess=True)
+        for count in (2, len(faults) // 2):
+            if 1 < count < len(faults):
+                yield from self._hurrying(self.faults[-count:])
+        yield Removal(frozenset(faults) - frozenset(map(_name, likeliest)))
+        yield from _halves(faults[::-1] if self.is_load_free else faults)
+        yield from self._hurrying(self.faults)
         yield from self.kinds
         yield from _halves(
             [n for each in self.faults if len(each.steps or ()) > 1 for n in _step_names(each)]
@@ -167,14 +200,13 @@ class Parts:
         removable = [each for each in self.requests if each.name not in fixed]
         requests = [each for each in removable if each.name not in self.set_up]
         names = [each.name for each in requests]
+        yield from self.cuts()
         if self.suspects:
             yield from self._guesses()
-        endings = [] if self.failed_at_s is None else [_ending(self.failed_at_s)]
         if self.is_load_free:
-            # Each of these candidates ends soon after the failure anyway.
-            yield from (e for e in endings if any(f.start_s > e.end_s for f in self.faults))
             yield from self._of_faults()
-        yield from endings
+        if self.failed_at_s is not None:
+            yield _ending(self.failed_at_s)
         yield Removal(frozenset(names))
         yield Removal(frozenset(names) - self.related)
         yield from self._of_faults()
@@ -210,7 +242,7 @@ class Parts:
         if removal.end_s < inf:
             changes = replace(changes, load_s=removal.end_s, overtime_s=0.0)
         if removal.is_hurried:
-            return self._hurried(names)
+            return _rescheduled(self._hurried(names), self.began, seed)
         if not names:
             return changes
         removed = tuple(each for each in self.requests if each.name in names)
@@ -224,10 +256,7 @@ class Parts:
         if hit := [each for each in self.faults if {_name(each), *_step_names(each)} & names]:
             changes = replace(changes, faults=tuple(_remaining(self.faults, names)))
             times.append(self.began + round(hit[0].start_s * NS_PER_S))
-        if seed is None:
-            return changes
-        branch = Branch(at=min(times), seed=seed, is_only_schedule=True)
-        return replace(changes, branches=(*changes.branches, branch))
+        return _rescheduled(changes, min(times, default=self.began), seed)
 
     @property
     def _needed_s(self) -> float:
@@ -242,6 +271,13 @@ class Parts:
         )
         load_s = max(self._needed_s - by_s, _LEAD_S) + _AROUND_S
         return replace(self.changes, faults=faults, load_s=round(load_s, 3))
+
+
+def _rescheduled(changes: Changes, at: int, seed: int | None) -> Changes:
+    if seed is None:
+        return changes
+    branch = Branch(at=at, seed=seed, is_only_schedule=True)
+    return replace(changes, branches=(*changes.branches, branch))
 
 
 def _name(fault: PlannedFault) -> Hashable:
@@ -269,6 +305,10 @@ def _remaining(faults: Plan, names: Collection[Hashable]) -> Iterator[PlannedFau
 
 def _ending(after_s: float) -> Removal:
     return Removal(end_s=round(ceil((max(after_s, 0) + 0.001) / _STEP_S) * _STEP_S, 3))
+
+
+def _ending_before(fault: PlannedFault) -> Removal:
+    return _ending(fault.start_s - 2 * _STEP_S)
 
 
 def _middles(faults: Plan) -> Iterator[PlannedFault]:

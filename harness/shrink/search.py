@@ -9,7 +9,6 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Literal, Self
 
-import trio
 from msgspec import Struct
 
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
@@ -17,6 +16,7 @@ from gong.harness.faults.plan import FaultTimes
 from gong.harness.formatting.text import visible
 from gong.harness.run.result import RunResult
 from gong.harness.shrink.candidates import Candidate, smaller
+from gong.harness.workers.budget import Budget
 
 
 class Attempt(Struct, frozen=True, kw_only=True):
@@ -35,6 +35,7 @@ class Attempt(Struct, frozen=True, kw_only=True):
     subject: str = ""
     """What tells failures with one anomaly apart, such as the message of an assertion."""
     signature: Signature = Signature()
+    cpu_s: float = 0.0
 
     @classmethod
     def of(cls, result: RunResult) -> Self:
@@ -46,6 +47,7 @@ class Attempt(Struct, frozen=True, kw_only=True):
             signature=result.signature,
             reason=result.reason,
             run=result.run,
+            cpu_s=result.cpu_s,
         )
 
     @property
@@ -92,8 +94,8 @@ class Search:
     attempts: list[Attempt] = field(default_factory=list)
     measured: list[Attempt] = field(default_factory=list)
     original: Attempt = field(init=False)
-    _attempt_s: float = 0.0
-    """How long the attempt that accepted `best` took."""
+    _cost: float = 0.0
+    """The share of the budget that the attempt which accepted `best` took."""
 
     def __post_init__(self) -> None:
         self.original = self.failure
@@ -103,40 +105,37 @@ class Search:
         """The number of fresh attempts that failed in the same way as the given run."""
         return sum(attempt.fails_like(self.original) for attempt in self.measured)
 
-    async def run(self, budget_s: float) -> None:
+    async def run(self, budget: Budget) -> None:
         """Reproduce the failure, shrink the run, and measure how often the result fails."""
-        with trio.move_on_after(budget_s) as budget:
-            self.is_reproduced = await self._accept(self.best)
+        async with budget.until_spent() as spending:
+            self.is_reproduced = await self._accept(self.best, budget)
             if not self.is_reproduced:
                 self.stopped_by = None
                 return
-            await self._shrink(budget.deadline)
+            await self._shrink(budget)
             for _ in range(self.measurements):
                 self.measured.append(await self._attempt(self.best))
-        if budget.cancelled_caught and self.stopped_by is not None:
+        if spending.cancelled_caught and self.stopped_by is not None:
             self.stopped_by = "budget"
 
-    async def _shrink(self, deadline: float) -> None:
+    async def _shrink(self, budget: Budget) -> None:
         rejected: list[Candidate] = []
-        while True:
-            # Leave time for the measurement, but at least half of what remains for the search.
-            left_s = deadline - trio.current_time()
-            reserve_s = min((self.measurements + 1) * self._attempt_s, left_s / 2)
-            with trio.move_on_at(deadline - reserve_s) as searching:
-                if not await self._improve(rejected):
-                    self.stopped_by = None
-                    return
-            if searching.cancelled_caught:
-                self.stopped_by = "budget"
-                return
+        # Leave time for the measurement, but at least half of what remains for the search.
+        half = (1 - budget.used) / 2
+        async with budget.until_spent(lambda: min((self.measurements + 1) * self._cost, half)):
+            while await self._improve(rejected, budget):
+                half = (1 - budget.used) / 2
+            self.stopped_by = None
+            return
+        self.stopped_by = "budget"
 
-    async def _improve(self, rejected: list[Candidate]) -> bool:
+    async def _improve(self, rejected: list[Candidate], budget: Budget) -> bool:
         """Accept the first smaller candidate that fails, and return False if there is none."""
         given = self.best
         for candidate in smaller(given, self.failure.failed_at_s, self.failure.suspects):
             # A part of a run that did not fail is unlikely to fail, and attempts are expensive.
             if not any(map(candidate.is_within, rejected)):
-                if await self._accept(candidate):
+                if await self._accept(candidate, budget):
                     if len(candidate.faults) < len(given.faults):
                         # Faults delay each other, so a time that was too short may now suffice.
                         rejected[:] = [r for r in rejected if not r.has_faults_of(given)]
@@ -144,13 +143,13 @@ class Search:
                 rejected.append(candidate)
         return False
 
-    async def _accept(self, candidate: Candidate) -> bool:
+    async def _accept(self, candidate: Candidate, budget: Budget) -> bool:
         for _ in range(self.attempts_max):
-            began = trio.current_time()
+            before = budget.used
             attempt = await self._attempt(candidate)
             if attempt.fails_like(self.original):
                 self.best, self.failure = candidate, attempt
-                self._attempt_s = trio.current_time() - began
+                self._cost = budget.used - before
                 return True
         return False
 

@@ -26,22 +26,27 @@ from gong.harness.shrink.exact import ExactShrinking
 from gong.harness.shrink.needs import mark_as_smallest
 from gong.harness.shrink.replays import require_virtual_time
 from gong.harness.shrink.search import Attempt, Search
+from gong.harness.workers.budget import Budget
 
-_MEASUREMENTS, _REPLAYS = 5, 2
-"""How often the result is run again by default, in real time and in virtual time."""
+_MEASUREMENTS = 5
+"""How often the result is run again by default in real time."""
 
 
 def shrink(
     run: Path,
     *,
-    budget_s: float,
+    budget: Budget,
     attempts: int,
     measure: int | None,
     out: Path,
     show_progress: Callable[[str], None],
     jobs: int | None = None,
+    uses_budget: bool = False,
 ) -> dict[str, Any]:
-    """Return the object that `gong shrink --json` prints. `show_progress` receives the lines of progress."""
+    """Return the object that `gong shrink --json` prints. `show_progress` receives the lines of progress.
+
+    With `uses_budget`, candidates in virtual time get more than their `attempts` while the run is large.
+    """
     run = run.resolve()  # another run may move the link `latest`
     failure = read_failure(run)
     for notice in replay_notices(run, {}):
@@ -53,7 +58,7 @@ def shrink(
         raise InputError("--jobs: runs in real time disturb each other, so they take turns")
     directory = _create_directory(out, run)
     if prepared.options.virtual_time:
-        show_progress(f"reproducing {visible(str(failure.fingerprint))}, for up to {budget_s:g} s")
+        show_progress(f"reproducing {visible(str(failure.fingerprint))}, for up to {budget}")
         shrinking = ExactShrinking(
             run=run,
             failure=failure,
@@ -61,24 +66,24 @@ def shrink(
             topology=prepared.system.topology,
             directory=directory,
             jobs=jobs or processors(),
+            budget=budget,
             show_progress=show_progress,
         )
         with sharing_memory(shrinking.jobs):
-            found = shrinking.shrink(
-                budget_s=budget_s, schedules=attempts, replays=measure or _REPLAYS
-            )
+            found = shrinking.shrink(schedules=attempts, replays=measure, uses_budget=uses_budget)
     else:
         found = _shrink_in_real_time(
             prepared,
             failure,
             directory,
             show_progress,
-            budget_s=budget_s,
+            budget=budget,
             attempts=attempts,
             measure=measure or _MEASUREMENTS,
         )
     if found["stopped_by"] == "budget" and not found["reproduced"]:
-        found["next"] = to_shrink_again(run, "--budget", budget_s)
+        limit = ("--cpu", budget.cpu_s) if budget.is_bound_by_cpu else ("--budget", budget.seconds)
+        found["next"] = to_shrink_again(run, *limit)
     elif not (found["reproduced"] or found["stopped_by"]):
         # In virtual time, more attempts would only repeat the first. A search may find the failure again.
         is_exact = prepared.options.virtual_time
@@ -94,7 +99,7 @@ def _shrink_in_real_time(
     directory: Path,
     show_progress: Callable[[str], None],
     *,
-    budget_s: float,
+    budget: Budget,
     attempts: int,
     measure: int,
 ) -> dict[str, Any]:
@@ -106,6 +111,7 @@ def _shrink_in_real_time(
 
     async def perform_and_show(candidate: Candidate) -> Attempt:
         attempt = await perform(candidate, original=original, out=directory)
+        budget.meter.add_run(attempt.cpu_s)
         size = size_of(msgspec.to_builtins(candidate))
         show_progress(f"attempt {len(search.attempts) + 1}: {size}: {attempt.summary}")
         return attempt
@@ -118,7 +124,7 @@ def _shrink_in_real_time(
         measurements=measure,
     )
     show_progress(f"reproducing {failure.anomaly}: {size_of(msgspec.to_builtins(given))}")
-    trio.run(_until_interrupted, search, budget_s)
+    trio.run(_until_interrupted, search, budget)
     found = result_of(search, given)
     if search.is_reproduced and (path := search.failure.run):
         # Real runs may miss a failure by chance, but each candidate has had its attempts.
@@ -141,9 +147,9 @@ def _create_directory(out: Path, run: Path) -> Path:
     return directory
 
 
-async def _until_interrupted(search: Search, budget_s: float) -> None:
+async def _until_interrupted(search: Search, budget: Budget) -> None:
     async with until_signal():
-        await search.run(budget_s)
+        await search.run(budget)
 
 
 def result_of(search: Search, given: Candidate) -> dict[str, Any]:

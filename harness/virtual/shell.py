@@ -23,6 +23,16 @@ from gong.harness.formatting.secret_values import may_hold_secret
 
 _OF_THE_USER: Final = re.compile("PATH|HOME|SHELL|USER|LOGNAME|HOSTNAME|MAIL|EDITOR|VISUAL|PAGER")
 """These describe the user and the machine, so the check of a fix does not compare them."""
+_OF_A_TOOL: Final = re.compile(
+    r"(PY|RB|NOD|GO|J)ENV_(DIR|HOOK_PATH|ROOT|SHELL|VERSION)|PYENV_VIRTUAL(_ENV|ENV_INIT)"
+    r"|VIRTUAL_ENV(_PROMPT)?|UV|UV_RUN_RECURSION_DEPTH|NVM_(BIN|CD_FLAGS|DIR|INC)|_CE_(CONDA|M)"
+    r"|CONDA_(DEFAULT_ENV|EXE|PREFIX(_\d+)?|PROMPT_MODIFIER|PYTHON_EXE|SHLVL)"
+    r"|DIRENV_(DIFF|DIR|FILE|WATCHES)|__MISE_\w+|MISE_SHELL|STARSHIP_(SESSION_KEY|SHELL)"
+    r"|(ALACRITTY|GNOME_TERMINAL|ITERM|KITTY|KONSOLE|WEZTERM|ZELLIJ)_\w+|ZELLIJ"
+    r"|WT_(PROFILE_ID|SESSION)|WSL_INTEROP|WAYLAND_DISPLAY|XAUTHORITY"
+)
+"""Terminals and version managers keep their own state in these. At most they choose a program, as PATH
+does, so the check of a fix does not compare them either."""
 _PUBLIC: Final = re.compile(
     f"{_OF_THE_USER.pattern}|TZ|LANG|LANGUAGE|CI"
     "|LC_(ALL|COLLATE|CTYPE|MESSAGES|MONETARY|NUMERIC|TIME)"
@@ -125,6 +135,7 @@ def unlike_the_run(shell: Shell, own: Mapping[str, str]) -> list[str]:
 
     # A new variable counts too, because a library or a compiled program may read it.
     names = [n for n in shell.lengths | now.lengths if not _OF_THE_USER.fullmatch(n)]
+    names = [n for n in names if not _OF_A_TOOL.fullmatch(n)]
     return sorted(filter(differs, names), key=lambda name: name not in words)
 
 

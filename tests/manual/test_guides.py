@@ -54,7 +54,7 @@ def test_one_test_passes_fails_and_is_undecided(page):
 @follows(
     "running/debugging.md",
     Step("durability.py", seconds=None),
-    Step("gong shrink", status=1, varies=True, add="--budget 300", prints="with 1 fault"),
+    Step("gong shrink", status=1, varies=True, prints="with 1 fault"),
     Step("gong replay", seconds=None, add="--jobs 1", prints="steps of the failure were reached"),
 )
 def test_a_lost_write_is_shrunk_and_its_fix_is_verified(page):

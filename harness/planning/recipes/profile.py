@@ -102,18 +102,24 @@ def _rate_and_length(
     if not choices.memory.is_search:
         return Load(rate, length_s)
     costs, wanted_s = choices.memory.costs, length_s
-    for_start = costs.stretch(options.nodes)
+    is_costly = costs.has_costly_start(options.nodes)
+    has_restarts = any(Need.KILL in kind.needs for kind in kinds)
     if "time_limit_s" not in fixed and not profile.is_length_fixed:
-        wanted_s = float(round(length_s * max(for_start, situation.assignment.stretch)))
-    if for_start > 1:  # a run that is cut down would mostly pay for its start
+        wanted_s = float(round(length_s * situation.assignment.stretch))
+        if is_costly:
+            second_s = costs.second_s(options.nodes, has_restarts=has_restarts)
+            second_s += rate * costs.operation_s
+            filling_s = costs.repetitions(options.nodes, cpu_s=second_s, seconds=1)
+            wanted_s = max(length_s, float(round(filling_s)))
+    if is_costly:  # a run that is cut down would mostly pay for its start
         length_min_s = length_s
     load = costs.fit(
         Load(rate, wanted_s),
         least=Load(float(rate_min), float(min(length_min_s, length_s))),
         nodes=options.nodes,
-        has_restarts=any(Need.KILL in kind.needs for kind in kinds),
+        has_restarts=has_restarts,
     )
-    if for_start > 1 and load.length_s > length_s:
+    if is_costly and load.length_s > length_s:
         choices.made[LENGTHENED] = True
     return load
 

@@ -8,13 +8,14 @@ from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_job, prepare_replay
 from gong.harness.shrink.shrinking import shrink
 from gong.harness.virtual.supervisor import why_not
+from gong.harness.workers.budget import Budget
 from tests.support.needed import is_missing
 from tests.support.paths import ROOT
 from tests.support.programs import flawed_raft_adapter
 
 pytestmark = pytest.mark.process
 
-SHRINKING = {"budget_s": 600, "attempts": 1, "measure": 1, "jobs": 1, "show_progress": print}
+SHRINKING = {"budget": Budget(), "attempts": 1, "measure": 1, "jobs": 1, "show_progress": print}
 
 
 @pytest.fixture(autouse=True)

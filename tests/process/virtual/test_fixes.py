@@ -70,6 +70,7 @@ def test_local():
     gong.search(local, 60, out="runs/local", jobs=1).assert_passed()
 """
 SECRET = "correct-horse-battery"
+OF_THE_JOB = {"CI": "true", "GITLAB_CI": "true", "CI_JOB_ID": "2", "DEPLOY_KEY": SECRET * 3}
 
 
 def python(folder, *arguments, **variables):
@@ -98,10 +99,7 @@ def job(tmp_path_factory):
         "-n1",
         "--tb=short",
         "-pno:cacheprovider",
-        CI="true",
-        GITLAB_CI="true",
-        CI_JOB_ID="2",
-        DEPLOY_KEY=SECRET * 3,
+        **OF_THE_JOB,
     )
     assert (folder / "runs/latest").exists(), done.stdout
     return folder, done.stdout, f"runs/{(folder / 'runs/latest').readlink()}"
@@ -120,7 +118,7 @@ def test_pytest_shows_the_failure_and_stores_nothing_private(job):
     assert f"gong replay {run}" in output
     (stored,) = (folder / "failures").iterdir()
     assert "CI_JOB_ID" in (folder / run / "report.html").read_text()
-    assert "/" not in stored.read_text()
+    assert "/" not in stored.read_text().replace(f"../{run}", "")
     assert not [f for f in folder.rglob("*") if f.is_file() and SECRET.encode() in f.read_bytes()]
 
 
@@ -132,8 +130,17 @@ def test_a_replay_is_identical_in_another_shell_and_directory(job, tmp_path):
     assert "left out: OF_THE_LAPTOP" in str(result["notes"])
 
 
+def test_a_search_replays_the_run_of_a_stored_failure_first(job, tmp_path):
+    folder = checkout(job, tmp_path, "", "")
+    search = "store_test.py", "--search=60", "--jobs=1", "--failures=failures"
+    code, result = gong_run(folder, *search)
+    assert (code, result["runs"]) == (1, 1)
+    assert result["virtual_time"]["replay"] is not None
+
+
 def test_a_stored_failure_survives_a_harmless_change(job, tmp_path):
     folder = checkout(job, tmp_path, "import os,", "import json, os,")
+    shutil.rmtree(folder / "runs")
     code, result = gong_run(
         folder, "store_test.py", "--search=60", "--jobs=1", "--failures=failures"
     )
@@ -154,7 +161,7 @@ def test_only_a_search_shows_a_fix(job, tmp_path):
     mark_as_reliable(folder / job[2])
     check = "--replay", job[2], "--search=0.01", "--jobs=1"
     code, result = gong_run(folder, *check)
-    assert (code, "DEPLOY_KEY" in result["reason"]) == (2, True)
+    assert (code, "DEPLOY_KEY" in result["reason"], result["operations"]) == (2, True, 0)
     code, result = gong_run(folder, *check, "--own-environment")
     assert (code, result["search"]["reached"]) == (0, result["runs"])
     assert "DEPLOY_KEY" in str(result["notes"])
@@ -162,13 +169,15 @@ def test_only_a_search_shows_a_fix(job, tmp_path):
 
 def test_a_new_variable_does_not_pass_for_a_fix(job, tmp_path):
     folder = checkout(job, tmp_path, "flush=False", 'flush="SY" "NC" in os.environ')
-    code, result = gong_run(folder, "--replay", job[2], "--search=0.01", "--jobs=1", SYNC="1")
+    code, result = gong_run(
+        folder, "--replay", job[2], "--search=0.01", "--jobs=1", SYNC="1", **OF_THE_JOB
+    )
     assert (code, "leaves out SYNC" in str(result["notes"])) == (1, True)
 
 
 def test_steps_that_are_not_reached_show_no_fix(job, tmp_path):
     folder = checkout(job, tmp_path, '"stored"', '"saved"')
-    code, result = gong_run(folder, "--replay", job[2], "--search=0.01", "--jobs=1")
+    code, result = gong_run(folder, "--replay", job[2], "--search=0.01", "--jobs=1", **OF_THE_JOB)
     assert code == 2
     assert "no longer reaches" in result["reason"]
 

@@ -8,6 +8,7 @@ from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.shrink.shrinking import shrink
 from gong.harness.virtual.supervisor import why_not
+from gong.harness.workers.budget import Budget
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
@@ -47,6 +48,6 @@ def test_a_failure_names_the_faults_that_overlapped_and_shrinks_to_one(tmp_path)
     explanation = finished.result["counterexample"]["explanation"]
     assert "partition-one on n" in explanation
     assert "clock-jump on n" in explanation
-    limits = {"budget_s": 600, "attempts": 1, "measure": 1, "jobs": 1}
+    limits = {"budget": Budget(), "attempts": 1, "measure": 1, "jobs": 1}
     shrunk = shrink(finished.path, out=tmp_path / "shrunk", show_progress=print, **limits)
     assert [part.split()[0] for part in shrunk["parts"]] == ["partition-one"]

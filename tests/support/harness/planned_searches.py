@@ -1,7 +1,10 @@
 """Searches whose runs are only planned. No server starts, and each run passes."""
 
 from collections import Counter
+from math import inf
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 import gong
 from gong.harness.faults.coverage.handover import Handover
@@ -12,7 +15,7 @@ from gong.harness.planning.memory import NAMED, RECIPE, by_subject, recipe_of, w
 from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_job
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import RunResult, VirtualTime
 from gong.harness.run.rows import Due, Row
 from gong.harness.search.rounds.owed import obligations_of
 from gong.harness.search.rounds.schedule import Rounds
@@ -47,14 +50,30 @@ def _operations(options):
 
 
 def planned_search(
-    test, count, *, first_seed=0, jobs=1, cpu_s=usual_cpu_s, faults_max=None, rounds=None, **given
+    test,
+    count,
+    *,
+    first_seed=0,
+    jobs=1,
+    cpu_s=usual_cpu_s,
+    faults_max=None,
+    rounds=None,
+    start_s=0,
+    **given,
 ):
-    """Plan `count` runs, of which `jobs` overlap. Each gets through the first faults of its plan."""
+    """Plan `count` runs, of which `jobs` overlap. Each gets through the first faults of its plan.
+
+    `start_s` is the CPU time that each node takes to start, in addition to `cpu_s`.
+    """
     test = test if isinstance(test, gong.Test) else gong.Test(test)
     given = {"vary": True, "virtual_time": True} | given
     system, options = load_system(given, test)
     rounds = Rounds(obligations_of(options, system), wanted=rounds)
-    tally, runs, running = Tally(first_seed=first_seed, limit_s=1, rounds=rounds), [], []
+    tally, runs, running = (
+        Tally(first_seed=first_seed, limit_s=inf if start_s else 1, rounds=rounds),
+        [],
+        [],
+    )
     for seed in range(first_seed, first_seed + count):
         if rounds.is_finished:
             break
@@ -65,6 +84,14 @@ def planned_search(
         while running and (len(running) == jobs or not rounds.needs_run):
             run = running.pop(0)
             result = result_of(run, cpu_s(run), faults_max)
+            if starting_s := start_s * run.options.nodes:
+                result = replace(
+                    result,
+                    start_s=starting_s,
+                    start_cpu_s=starting_s,
+                    cpu_s=result.cpu_s + starting_s,
+                    virtual_time=VirtualTime(digest=""),
+                )
             tally.add_cost(result)
             tally.add(result, seed=run.options.seed)
     return Planned(runs, tally)

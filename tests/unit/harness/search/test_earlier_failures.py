@@ -20,6 +20,7 @@ from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import CHANGES, Changes, Sent
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.search.exact_run import exact_replay, link_to
 from gong.harness.search.keeping import keep_failure
 from gong.harness.search.next_command import CommandLine
 from gong.harness.search.planning import check_of
@@ -27,8 +28,10 @@ from gong.harness.search.recurring import measure_recurrence
 from gong.harness.search.retries import Retry
 from gong.harness.search.running import Search
 from gong.harness.search.scenario import Scenario, _hurried, _overtime_s, scenario_of
+from gong.harness.search.tally import Tally
 from gong.harness.virtual.shell import shell_of
 from gong.harness.virtual.supervisor import environment
+from gong.harness.workers.budget import Budget
 from tests.support.command_line import caller
 from tests.support.pages import blocks, read
 from tests.support.programs import small_store
@@ -495,7 +498,7 @@ def test_only_the_same_failure_counts_as_a_recurrence(search, runs, monkeypatch,
     search([failed()], *SEARCH)
     monkeypatch.setattr("gong.harness.search.recurring.run_in_child", runs)
     runs.results, before = [*results], {*Path("runs").iterdir()}
-    found = measure_recurrence(Path("runs/latest"), budget_s=60, jobs=1, show_progress=len)
+    found = measure_recurrence(Path("runs/latest"), budget=Budget(), jobs=1, show_progress=len)
     assert (found, runs.results, {*Path("runs").iterdir()}) == (expected, [], before)
 
 
@@ -580,10 +583,74 @@ def test_a_check_leaves_out_a_new_variable(search, monkeypatch):
     assert search([PASSED] * 4, *CHECK).code == 0
 
 
-def test_a_check_says_at_once_that_it_lacks_a_variable(search, runs, capsys):
+def test_a_check_stops_at_once_if_it_lacks_a_variable(search, runs):
     search([failed()], *SEARCH)
     store_shell(environment() | {"STORE_IS_FAST": "1"})
-    runs.results = [PASSED]
-    done = caller(capsys)(*CHECK, "--search=0.1", "--jobs=1")
-    assert (done.code, "that failed in STORE_IS_FAST." in done.out) == (2, True)
-    assert 'this check cannot answer "Fixed"' in done.err
+    done = search([PASSED] * 4, *CHECK)
+    assert (done.code, runs.prepared) == (2, [])
+    assert "failed in STORE_IS_FAST. Restore those variables, or pass --own-environment" in done.out
+    assert search([PASSED] * 4, *CHECK, "--own-environment").code == 0
+
+
+def test_the_state_of_a_version_manager_is_no_difference(search, monkeypatch):
+    search([failed()], *SEARCH)
+    store_shell(environment() | {"PYENV_DIR": "/a", "KITTY_WINDOW_ID": "3"})
+    monkeypatch.setenv("PYENV_DIR", "/elsewhere")
+    assert search([PASSED] * 4, *CHECK).code == 0
+
+
+@pytest.mark.parametrize(
+    ("recurrence", "limit", "words"),
+    [
+        (RELIABLE, "--cpu=900", "needs 4 runs. That takes about 20 CPU s, so the check may exceed"),
+        (Recurrence(failed=3, run_cpu_s=1), "--cpu=900", "about 4 CPU s. Unless a run fails"),
+        (RELIABLE, "--cpu=19", "to let it finish, pass --cpu 1m"),
+        (Recurrence(passed=20), "--cpu=1h", "33 CPU min, which exceeds its time; to let it finish"),
+    ],
+)
+def test_a_check_says_at_its_start_what_it_will_cost(search, recurrence, limit, words):
+    search([failed(recurrence=recurrence) | {"cpu_s": 5.0}], *SEARCH)
+    before, _, _ = search([PASSED] * 4, *CHECK, limit).err.partition("checking the fix")
+    assert words in before
+
+
+def test_the_progress_of_a_check_counts_only_the_runs_that_it_needs():
+    scenario = Scenario(anomaly="stuck", options={}, steps=())
+    retry = Retry(Path(), scenario, recurrence=RELIABLE, original=Retry(Path(), scenario))
+    for outcome in ("passed", "undecided"):
+        retry.add(RunResult(outcome=outcome, cpu_s=3))
+    line = Tally(first_seed=1, limit_s=60).progress_line(9, checked=retry)
+    assert line.startswith("checking the fix, 9 of 60 s: 1 of 8 required runs, about 21 CPU s")
+
+
+@pytest.mark.parametrize(("count", "tries"), [(5, 3), (12, 4)])
+def test_a_stored_failure_gets_the_runs_that_its_recurrence_requires(search, runs, count, tries):
+    search([failed()], *SEARCH)
+    done = search([PASSED] * count, *SEARCH)
+    assert (done.code, sum(map(bool, runs.prepared))) == (0, tries)
+    assert ("Half of the search was too short; raise --time" in done.out) == (tries < 4)
+
+
+def test_a_stored_failure_that_may_be_rare_gets_more_runs(search):
+    search([failed(recurrence=Recurrence(failed=3, passed=3))], *SEARCH)
+    assert "Not fixed" in search([*[PASSED] * 5, failed(), *[PASSED] * 6], *SEARCH).out
+
+
+@pytest.mark.parametrize(
+    ("change", "is_replayed"),
+    [({}, True), ({"settings": ("sync=always",)}, False), ({"virtual_time": False}, False)],
+)
+def test_the_exact_run_applies_only_under_the_same_options(tmp_path, change, is_replayed):
+    run = RunDirectory.create(RunOptions(out=tmp_path / "runs", virtual_time=True))
+    run.write_result(RunResult.of(failed()))
+    today = replace(run.read_options(), out=Path("elsewhere"), **change)
+    assert (exact_replay(run.path, today) is not None) == is_replayed
+    assert exact_replay(tmp_path / "gone", today) is None
+
+
+def test_a_file_names_no_directory_outside_the_project(tmp_path):
+    run = RunDirectory(tmp_path / "runs/kv-1")
+    run.virtual_inputs.parent.mkdir(parents=True)
+    run.virtual_inputs.touch()
+    assert link_to(run.path, tmp_path / "failures") == "../runs/kv-1"
+    assert link_to(run.path, tmp_path / "other/failures") is None

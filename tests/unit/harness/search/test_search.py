@@ -17,8 +17,8 @@ from gong.harness.run.checks.calls import rows_of_calls
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import RunResult
 from gong.harness.run.rows import Due, Row
-from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.tally import Tally
+from gong.harness.workers.cpu_meter import CpuMeter
 from tests.support.harness.planned_searches import ESSENTIALS
 from tests.support.programs import small_store
 
@@ -217,7 +217,7 @@ def test_a_search_ends_when_its_runs_have_used_its_cpu_time(runs, gong, command)
 def test_a_run_in_progress_counts_towards_the_cpu_time(runs, gong, monkeypatch):
     async def burning(job, out):
         if job.options["seed"] == 2:
-            monkeypatch.setattr("gong.harness.search.cpu_meter.tree_cpu_s", lambda pid: 1e6)
+            monkeypatch.setattr("gong.harness.workers.cpu_meter.tree_cpu_s", lambda pid: 1e6)
             await trio.sleep_forever()
         return await runs(job, out)
 
@@ -231,7 +231,7 @@ def test_a_run_in_progress_counts_towards_the_cpu_time(runs, gong, monkeypatch):
 def test_a_limit_ends_even_the_first_run(runs, gong, monkeypatch, flag):
     async def burning(job, _out):
         job.allowance.set_mark(is_suspect=True)
-        monkeypatch.setattr("gong.harness.search.cpu_meter.tree_cpu_s", lambda pid: 1e6)
+        monkeypatch.setattr("gong.harness.workers.cpu_meter.tree_cpu_s", lambda pid: 1e6)
         await trio.sleep(60)
         pytest.fail("the run was not cancelled")
 

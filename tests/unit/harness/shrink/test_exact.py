@@ -2,6 +2,8 @@
 
 import dataclasses
 import json
+from itertools import islice
+from math import inf
 from random import Random
 
 import msgspec
@@ -11,6 +13,8 @@ import trio
 from gong.findings import Finding
 from gong.harness.cli.shrink import summary
 from gong.harness.diagnosis.failure import locate_failure
+from gong.harness.diagnosis.next_step import to_check
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.diagnosis.story import ROWS_MAX, story_of
 from gong.harness.faults.plan import PlannedFault, Step
 from gong.harness.planning.options import RunOptions
@@ -26,11 +30,12 @@ from gong.harness.run.stored.changes import (
 )
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.branching import Bisection
-from gong.harness.shrink.exact import ExactShrinking, read_parts
+from gong.harness.shrink.exact import read_parts
 from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.search import Attempt
 from gong.harness.timeline.access import Accesses
+from gong.harness.workers.budget import Budget
 from gong.harness.workloads import Played, Request, play, time_limit
 from gong.harness.workloads.steering import Steering, steered
 from gong.history import Ok, Recorder, load
@@ -48,7 +53,7 @@ GIVEN = Parts(
 NEEDED = {(0, 0), (2, 5)}
 
 
-async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN, stopped_by=None):
+async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN, stopped_by=None, uses_budget=False):
     async def perform(changes):
         await trio.sleep(1)
         end_s = changes.load_s or GIVEN.load_s
@@ -68,8 +73,9 @@ async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN, stopped_by=None):
         failure=Attempt(outcome="failed"),
         schedules_max=schedules,
         jobs=jobs,
+        uses_budget=uses_budget,
     )
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     assert search.stopped_by == stopped_by
     return search.best
 
@@ -119,7 +125,8 @@ def test_the_fault_during_which_a_write_was_lost_is_tried_alone_and_early():
     # A drill is planned for a moment, and lasts until its steps are done.
     ends_s = {each: each.start_s + 0.9 for each in GIVEN.faults}
     parts = dataclasses.replace(GIVEN, ends_s=ends_s, cause_after_s=6.7, failed_at_s=8.5)
-    none, early, in_place, *_ = map(parts.without, parts.removals())
+    early, none, *later = map(parts.without, parts.removals())
+    in_place = next(each for each in later if len(each.faults) == 1)
     assert (none.faults, none.load_s) == ((), 11.5)
     assert ([(f.seed, f.start_s) for f in early.faults], early.load_s) == ([(5, 2)], 7.5)
     assert in_place.faults == (GIVEN.faults[5],)
@@ -381,15 +388,54 @@ def test_the_story_does_not_mistake_an_arrow_in_a_value_for_a_result(tmp_path):
     assert row.text.endswith(": ok")
 
 
-@pytest.mark.parametrize(
-    ("faults", "command"),
-    [(GIVEN.faults, "shrink small --budget 40"), ((), "replay small --search 2m")],
+TRIALS = dataclasses.replace(
+    GIVEN,
+    faults=tuple(
+        PlannedFault(kind="storm", start_s=2.0 + 10 * n, length_s=0.1, seed=n) for n in range(10)
+    ),
+    load_s=102.0,
 )
-def test_a_budget_that_ends_before_the_faults_are_settled_leads_to_a_larger_one(faults, command):
-    best, failure = dataclasses.replace(GIVEN, faults=faults), Attempt(outcome="failed")
-    search = ExactSearch(
-        perform=None, best=best, failure=failure, schedules_max=3, jobs=1, stopped_by="budget"
-    )
-    unused = dict.fromkeys(("run", "standing", "topology", "directory", "jobs", "show_progress"))
-    shrinking = ExactShrinking(failure=failure, _search=search, **unused)
-    assert shrinking._next("small", 10) == f"gong {command}"
+TRIALS = dataclasses.replace(TRIALS, ends_s={each: each.start_s + 10 for each in TRIALS.faults})
+
+
+@pytest.mark.parametrize(
+    ("failed_at_s", "cause_after_s", "ends_s"),
+    [
+        (47.0, 45.0, [47.1]),
+        (103.0, 45.0, [51.9, 71.9, 81.9, 91.9]),
+        (None, inf, [51.9, 71.9, 81.9, 91.9]),
+    ],
+    ids=["seen under load", "seen by the final reads", "not dated"],
+)
+def test_the_first_candidates_only_end_earlier(failed_at_s, cause_after_s, ends_s):
+    parts = dataclasses.replace(TRIALS, failed_at_s=failed_at_s, cause_after_s=cause_after_s)
+    first = [*map(parts.without, islice(parts.removals(), len(ends_s)))]
+    assert first == [Changes(load_s=end_s) for end_s in ends_s]
+
+
+def test_the_earlier_trials_go_first_and_take_their_time_with_them():
+    parts = dataclasses.replace(TRIALS, failed_at_s=101.95, cause_after_s=95.0)
+    alone, _, pair, half, *_ = map(parts.without, parts.removals())
+    assert [[f.seed for f in each.faults] for each in (alone, pair, half)] == [
+        [9],
+        [8, 9],
+        [5, 6, 7, 8, 9],
+    ]
+    assert (alone.faults[0].start_s, alone.load_s) == (2, 14.95)
+    assert parts.without(next(parts.removals()), seed=1).branches
+
+
+@pytest.mark.medium
+async def test_a_given_budget_buys_more_schedules(autojump_clock):
+    def fails(parts):
+        return 7 in {f.seed for f in parts.faults} and 5 in {b.seed for b in parts.changes.branches}
+
+    given = dataclasses.replace(GIVEN, faults=GIVEN.faults[7:])
+    assert await shrunk(fails, given=given, stopped_by="stagnation") == given
+    assert len((await shrunk(fails, given=given, uses_budget=True)).requests) <= 10
+
+
+@pytest.mark.parametrize(("passed", "limit"), [(0, "2m"), (20, "10m")])
+def test_the_next_command_has_the_time_that_a_rare_failure_needs(passed, limit):
+    recurrence = Recurrence(failed=1, passed=passed, run_cpu_s=4.0)
+    assert to_check("small", recurrence) == f"gong replay small --search {limit}"

@@ -16,6 +16,7 @@ from gong.harness.shrink.attempts import read_failure
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.search import Attempt, Search
 from gong.harness.shrink.shrinking import result_of
+from gong.harness.workers.budget import Budget
 
 STALE = Attempt(outcome="failed", anomaly="stale read", run="given")
 PASSED = Attempt(outcome="passed")
@@ -44,7 +45,7 @@ def search_for(behaviour):
 
 async def test_only_the_needed_faults_clients_and_seconds_remain(autojump_clock):
     search = search_for(needs_two_faults)
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     assert [fault.seed for fault in search.best.faults] == [3, 8]
     assert (search.best.clients, search.best.time_limit_s) == (3, 6)
     assert search.stopped_by is None
@@ -69,7 +70,7 @@ async def test_a_late_crash_point_shrinks_to_one_early_crash(autojump_clock, res
     faults = (replace(f, kind="crash-points", length_s=0.1, steps=crashes) for f in GIVEN.faults)
     search = search_for(reaches_the_last_point)
     given = search.best = replace(GIVEN, faults=tuple(faults), time_limit_s=240.0)
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     assert [(f.seed, f.start_s, f.steps) for f in search.best.faults] == [(10, 1, crashes[:1])]
     assert search.best.time_limit_s == 7
     assert "11 faults in 22 steps" in summary(result_of(search, given))
@@ -93,7 +94,7 @@ async def test_the_faults_before_the_failure_are_tried_first(autojump_clock, nee
         suspects = times_of(fault for fault in run.faults if fault.seed <= 6)
         return replace(STALE, suspects=suspects) if needed <= tried[-1] else PASSED
 
-    await search_for(behaviour).run(1e6)
+    await search_for(behaviour).run(Budget(1e6, clock=trio.current_time))
     assert tried.index(needed) + 1 == attempts
 
 
@@ -123,7 +124,7 @@ def test_a_failure_is_dated_from_its_history(tmp_path, counterexample, failed_at
 async def test_the_rate_of_a_flaky_failure_comes_from_fresh_attempts(autojump_clock):
     numbers = count(1)
     search = search_for(lambda run: PASSED if next(numbers) % 3 else needs_two_faults(run))
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     assert len(search.best.faults) == 2
     assert (search.measured_failures, len(search.measured)) == (2, 6)
 
@@ -131,7 +132,7 @@ async def test_the_rate_of_a_flaky_failure_comes_from_fresh_attempts(autojump_cl
 async def test_another_anomaly_does_not_accept_a_candidate(autojump_clock):
     other = Attempt(outcome="failed", anomaly="stuck")
     search = search_for(lambda run: STALE if run == GIVEN else other)
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     assert search.best == GIVEN
 
 
@@ -139,7 +140,7 @@ async def test_another_anomaly_does_not_accept_a_candidate(autojump_clock):
 async def test_a_missed_write_reproduces_under_another_name(autojump_clock, anomaly):
     other = Attempt(outcome="failed", anomaly=anomaly)
     search = search_for(lambda run: other if needs_two_faults(run) is STALE else PASSED)
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     assert (len(search.best.faults), search.measured_failures) == (2, 6)
 
 
@@ -150,7 +151,7 @@ def test_a_search_without_attempts_says_nothing_about_the_failure():
 
 async def test_a_failure_that_does_not_reproduce_is_not_shrunk(autojump_clock):
     search = search_for(lambda _: PASSED)
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     result = result_of(search, GIVEN)
     assert (result["smallest"], result["replay"], result["attempts"]) == (None, None, 3)
     assert summary(result).startswith("NOT REPRODUCED")
@@ -158,7 +159,7 @@ async def test_a_failure_that_does_not_reproduce_is_not_shrunk(autojump_clock):
 
 async def test_the_budget_leaves_time_for_the_measurement(autojump_clock):
     search, began = search_for(needs_two_faults), trio.current_time()
-    await search.run(600)
+    await search.run(Budget(600, clock=trio.current_time))
     assert trio.current_time() - began <= 600
     assert search.stopped_by == "budget"
     assert search.best != GIVEN
@@ -168,7 +169,7 @@ async def test_the_budget_leaves_time_for_the_measurement(autojump_clock):
 async def test_an_interrupted_search_has_the_best_result_so_far(autojump_clock):
     search = search_for(needs_two_faults)
     with trio.move_on_after(200):
-        await search.run(1e6)
+        await search.run(Budget(1e6, clock=trio.current_time))
     result = result_of(search, GIVEN)
     assert (result["stopped_by"], result["rate"]) == ("interrupt", None)
     assert result["smallest"]["time_limit_s"] < GIVEN.time_limit_s
@@ -201,6 +202,6 @@ async def test_a_lost_write_stays_one_and_another_failure_is_reported(autojump_c
     outcomes = {0: cached, 1: cached}
     search = search_for(lambda run: outcomes.get(len(run.faults), lost))
     search.failure = search.original = lost
-    await search.run(1e6)
+    await search.run(Budget(1e6, clock=trio.current_time))
     assert len(search.best.faults) == 2
     assert "also found   stale read\n               other" in summary(result_of(search, GIVEN))

@@ -1,4 +1,4 @@
-"""Measure the CPU time of all processes of a search, including the runs in progress."""
+"""Measure the CPU time of all processes of a command, including the runs in progress."""
 
 import os
 import time
