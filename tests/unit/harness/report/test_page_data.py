@@ -1,6 +1,7 @@
 """What the report's page is fed with: escaped texts, columns, bands."""
 
 import json
+import random
 from typing import Any
 
 import msgspec
@@ -9,9 +10,11 @@ import pytest
 from gong.harness.formatting.text import LENGTH_MAX, detail_text, name_text, value_text
 from gong.harness.report.assembly import data_block
 from gong.harness.report.columns import Strings, columns, processes
+from gong.harness.report.latency import latency_series
 from gong.harness.timeline.bands import Band, Mark
 from gong.harness.timeline.foreign_faults import read_faults
 from gong.history import Event, Info, Invocation, Operation, Outcome
+from gong.history.analysis import Timings
 
 
 def operation(index: int, **fields: Any) -> Operation:  # noqa: ANN401
@@ -173,3 +176,32 @@ def test_a_power_cut_is_not_labelled_as_a_plain_kill() -> None:
     names = ("power-cut", "kill-leader")
     notes = [note(1, "kill", {"node": "n1", "nemesis": name, "starts": name}) for name in names]
     assert [band.label for band in read_faults(notes).bands] == ["power-cut", "kill"]
+
+
+def test_a_transaction_has_each_key_of_its_steps_once() -> None:
+    listed = [
+        operation(0, key=None, value=[["r", 1, None], ["append", "x", 2], ["w", 1, 3]]),
+        operation(1, key=None, value=[["poll"], ["send", 7, 1]], output=[["poll", {8: []}]]),
+        operation(2, key=None, value=[1, 2]),
+    ]
+    keys = columns(listed, strings := Strings(), 0)["keys"]
+    assert [[strings.table[n] for n in each] for each in keys] == [["1", "x"], ["7", "8"], []]
+    assert columns(listed[2:], strings, 0)["keys"] is None
+
+
+def test_a_latency_counts_at_the_first_fault_that_began_while_it_was_in_flight() -> None:
+    dice = random.Random(1)
+    for _ in range(30):
+        starts = [50 * dice.randrange(25) for _ in range(4)]
+        listed = [
+            operation(n, f=dice.choice("ab"), return_time=100 * n + 50 * dice.randrange(1, 8))
+            for n in range(10)
+        ]
+        for series in latency_series(listed, Timings(listed), starts):
+            periods = [(o.call_time, o.return_time) for o in listed if o.f == series.name]
+            expected = [
+                (min((t for t in starts if call <= t <= end), default=call), end - call)
+                for call, end in periods
+            ]
+            assert sorted(zip(series.times, series.latencies, strict=True)) == sorted(expected)
+            assert series.times == sorted(series.times)
