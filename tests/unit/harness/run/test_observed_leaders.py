@@ -56,7 +56,7 @@ def test_nodes_that_all_acknowledge_writes_leave_a_kill_of_the_leader_undecided(
     assert "several nodes kept acknowledging writes" in result.reason
     assert "kill-leader needs the adapter's `leads`" in result.reason
     assert bool(result.faults) == kills
-    assert (len(result.kills), result.leader_changes) == (0, 0)
+    assert (len(result.failovers), len(result.kills), result.leader_changes) == (0, 0, 0)
     assert result.seconds < 20
 
 
