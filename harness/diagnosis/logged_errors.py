@@ -25,7 +25,8 @@ _OF_SERVERS: Final = (Kind.NO_SUCCESS, Kind.NEVER_WORKED, Kind.NO_FAILOVER, Kind
 """The kinds of inconclusive finding that a server's error can explain."""
 _LEVEL: Final = re.compile(
     r"""(?:\b(?:level|lvl|severity)["']?[=:]\s*["']?|\[)((?i:[a-z]+))\b"""
-    r"|\b(TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|PANIC)\b|\s([DINWEC]) \| |^([IWEF])\d{4} "
+    r"|\b(TRACE|DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|FATAL|PANIC)\b"
+    r"|\s([DINWEC]) \| |^([IWEF])\d{4} "
 )
 """The levels of structured logs, of most plain ones, of etcd 3.4 and of glog."""
 _MILD: Final = frozenset(

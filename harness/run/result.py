@@ -305,8 +305,10 @@ class RunResult(Struct, frozen=True, kw_only=True):
     failovers: list[Failover] = []
     """For each `fault` on a leader and each `shard` that it hit, the `outcome`: "served" after so many
     `seconds`, or else "missing" or "not measured", with the `reason` and the `seconds` that gong waited.
-    `successor`, `election_s` and `rejoin_s` are null if unknown. `absent` lists the nodes that had not
-    rejoined, if that kept it from being measured."""
+    `election_s`, `first_write_s`, `first_read_s` and `ended_s` say when the `successor` led, when writes
+    and reads were served again, and when the healing began, counted from `start_s`. `rejoin_s` counts
+    from the healing. Each is null if unknown. `gap_s` is the part of `seconds` in which gong itself did
+    not run. `absent` lists the nodes that had not rejoined, if that kept it from being measured."""
     shards: dict[str, ShardSummary] = {}
     """If there are several shards, the `leaders` of each, its `longest_unavailable_s`, and its `recoveries`
     from the faults that hit it, each with the `fault`, its `start_s` and the `recovery_s`."""
@@ -356,7 +358,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     cause: str | None = None
     """The fault that probably caused a failure, or those around it if it has no counterexample."""
     logged: list[str] = []
-    """If the run did not pass, the most frequent errors in the servers' logs, with their counts."""
+    """The servers' most frequent errors with their counts, if they may explain why the run did not pass."""
     next: str | None = None
     """The command that comes next, unless that is your decision."""
     answer: str | None = None

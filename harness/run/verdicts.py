@@ -31,7 +31,7 @@ from gong.harness.cluster.network.namespaces import why_not as why_no_namespaces
 from gong.harness.diagnosis.cause import cause_of
 from gong.harness.diagnosis.crash_messages import message_of
 from gong.harness.diagnosis.fingerprint import Signature
-from gong.harness.diagnosis.logged_errors import frequent_errors
+from gong.harness.diagnosis.logged_errors import errors_behind
 from gong.harness.diagnosis.next_step import to_check, to_judge, to_shrink
 from gong.harness.diagnosis.sequence import request_story
 from gong.harness.diagnosis.stale_reads import signature_of_read
@@ -370,7 +370,9 @@ def _with_leads(result: RunResult, run: EndedRun) -> RunResult:
     """Add what the servers have logged and no finding quotes, and the command that comes next."""
     path = run.directory.path
     shown = [each.text for each in result.findings if each.level != "note" or each.is_prominent]
-    result = replace(result, logged=frequent_errors(path / "logs", shown=shown))
+    limit_s = run.options.max_unavailable_s
+    logged = errors_behind(result.findings[0], path / "logs", limit_s=limit_s, shown=shown)
+    result = replace(result, logged=logged)
     if run.options.test in {UNNAMED, PYTEST}:
         return result
     if result.outcome == "failed":

@@ -79,7 +79,7 @@ def _reasons(failovers: Sequence[Failover]) -> Iterator[str]:
     for (status, reason), times in rows.items():
         yield f"At {', '.join(times)}: {status}, because {reason}."
     for start_s, gap_s in {each.start_s: each.gap_s for each in failovers if each.gap_s}.items():
-        yield f"At {start_s:.1f} s: gong itself did not run for {seconds_text(gap_s)} s of that time."
+        yield f"At {start_s:.1f} s: that includes {seconds_text(gap_s)} s in which gong did not run."
 
 
 def _results(failover: Failover) -> list[str]:

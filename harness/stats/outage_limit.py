@@ -49,8 +49,8 @@ class Excess(NamedTuple):
 def too_busy(gap_s: float) -> str:
     """Explain why a period that exceeds a limit is not blamed on the system."""
     return (
-        f"The machine was too busy to tell: gong itself did not run for {gap_s:.2f} s of that time. "
-        "Repeat the run on a machine with less load"
+        f"The machine was too busy to tell: gong itself did not run for {gap_s:.2f} s of that "
+        "time. Repeat the run on a machine with less load"
     )
 
 

@@ -191,7 +191,7 @@ def _recoveries(summary: Summary) -> list[Table]:
     if summary.shards or any(each.shard for each in summary.failovers):
         note += " A success in any shard ends these outages."
     elif summary.failovers:
-        note += f' A fault on a leader has the times of its failover, or "{_NO_END}" if that is missing.'
+        note += f' A failover takes its place, and a missing one has "{_NO_END}".'
     if any(_NO_END in recovery(each.recovery_s, each.met_requests) for each in summary.faults):
         note += f' A recovery has "{_NO_END}" if the load stopped during the outage.'
     if idle := sum(not any(fault.met_requests.values()) for fault in summary.faults):

@@ -240,7 +240,8 @@ def test_a_failure_names_the_longest_outage_and_counts_the_others(run):
     result = with_outages(run, 3, 1, 5, 4)
     assert result["reason"] == (
         "unavailable: no operation succeeded for 5.00 s, starting at 7.0 s, during pause on n1; "
-        "--max-unavailable allows 2 s. This was the longest outage, and 2 others exceeded the limit too"
+        "--max-unavailable allows 2 s. This was the longest outage, and 2 others exceeded "
+        "the limit too"
     )
     assert "The data was consistent" in summary_of(result)
 
