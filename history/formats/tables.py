@@ -267,7 +267,7 @@ def _values(
         raise HistoryError("two columns have the same name", header.row + 1)
     sorts = {name: _sort(mapping.name_of(name) if mapping else name) for name in named}
     spellings: dict[str | None, dict[Any, Any]] = {sort: {} for sort in sorts.values()}
-    batches = []
+    batches: list[tuple[Sequence[int], dict[str, list[Any]]]] = []
     for lines, columns in _batches(text, header):
         _reject_unnamed(lines, columns, header.names)
         # Equal cells share one string.
