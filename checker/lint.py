@@ -31,6 +31,7 @@ lazy from gong.checker.limits import LimitReached, limited
 lazy from gong.checker.model import Model, as_written, defines
 lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.rows import field, picked, taken
 lazy from gong.checker.values import show, token
 lazy from gong.checker.verdict import (
     Invalid,
@@ -140,9 +141,10 @@ def hints_about(history: History, model: Model, verdict: Verdict | None) -> list
     most = _OF_PASS_MAX if isinstance(verdict, Linearizable) else OPERATIONS_MAX
     operations, horizon = _beginning(history, most)
     annotators = annotators_in(history, model)
-    operations = [operation for operation in operations if operation.process not in annotators]
-    found += _numbers_as_text("process", "client", {operation.process for operation in operations})
-    if not defines(model, "partition"):
+    if annotators:
+        operations = [operation for operation in operations if operation.process not in annotators]
+    found += _numbers_as_text("process", "client", set(field(operations, "process")))
+    if not defines(model, "partition") and {type(None)} < {*map(type, field(operations, "key"))}:
         found += filter(None, [without_key(History(operations=operations))])
     found += _answers(history, model, are_plain=True)
     found += [*_arguments(operations, model), *_overlaps(operations)]
@@ -170,7 +172,7 @@ def _few_successes(counts: Statistics) -> Iterator[str]:
         )
 
 
-def _advice(operations: list[Operation], model: Model) -> list[str]:
+def _advice(operations: Sequence[Operation], model: Model) -> list[str]:
     if (own := class_model(model)) is not None:
         # The check has used up its time, and a method may be slow.
         meter = Meter(with_memory_limit(None))
@@ -184,17 +186,13 @@ def _failed_timeouts(history: History, verdict: Verdict | None) -> Iterator[str]
         yield from timeout_warnings(history, verdict.counterexample)
 
 
-def _beginning(history: History, most: int) -> tuple[list[Operation], int | None]:
+def _beginning(history: History, most: int) -> tuple[Sequence[Operation], int | None]:
     """Return the operations to examine, and the earliest call among the others, if any."""
-    everything = history.operations
-    columns = history.columns
+    everything, columns = history.operations, history.columns
     if len(everything) <= most:
-        return list(everything), None
-    if columns is None:
-        rest = everything[most:]
-        return list(everything[:most]), min(operation.call for operation in rest)
-    calls, _ = columns.ranks
-    return list(columns.operations(0, most)), min(calls[most:])
+        return everything, None
+    later = field(everything[most:], "call") if columns is None else columns.ranks[0][most:]
+    return taken(everything, [*range(most)]), min(later)
 
 
 def _annotator(process: int | str, first: Operation, model: Model) -> str:
@@ -217,11 +215,11 @@ def _numbers_as_text(name: str, noun: str, values: Iterable[Any]) -> Iterator[st
         )
 
 
-def _arguments(operations: list[Operation], model: Model) -> Iterator[str]:
+def _arguments(operations: Sequence[Operation], model: Model) -> Iterator[str]:
     """Point out reads with an argument, which may be an undeclared key."""
     found = [
         operation
-        for operation in operations
+        for operation in (operations if model.without_argument else ())
         if operation.key is None
         and operation.f in model.without_argument
         and operation.value is not None
@@ -257,18 +255,21 @@ def _answers(history: History, model: Model, *, are_plain: bool) -> Iterator[str
         )
 
 
-def _overlaps(operations: list[Operation]) -> Iterator[str]:
+def _overlaps(operations: Sequence[Operation]) -> Iterator[str]:
     """Point out overlapping operations of one process, unless sessions allow them."""
-    last: dict[int | str, Operation] = {}
-    found: list[tuple[Operation, Operation]] = []
-    tick = tick_of(operations)
-    for operation in sorted(operations, key=lambda o: o.call):
-        if operation.session is not None and operation.seq is not None:
+    calls, returns = field(operations, "call"), field(operations, "return_")
+    processes, sessions = field(operations, "process"), field(operations, "session")
+    last: dict[int | str, int] = {}
+    suspects: list[tuple[Operation, Operation]] = []
+    for at in sorted(range(len(calls)), key=calls.__getitem__):
+        if sessions[at] is not None and operations[at].seq is not None:
             continue
-        before = last.get(operation.process)
-        if before is not None and _overlap(before, operation, tick):
-            found.append((before, operation))
-        last[operation.process] = operation
+        before = last.get(processes[at])
+        if before is not None and returns[before] is not None and returns[before] >= calls[at]:
+            suspects.append((operations[before], operations[at]))
+        last[processes[at]] = at
+    tick = tick_of(operations) if suspects else 0
+    found = [pair for pair in suspects if _overlap(*pair, tick)]
     if found:
         examples = ", ".join(f"{place_of(a)} and {place_of(b)}" for a, b in found[:_EXAMPLES_MAX])
         yield (
@@ -279,12 +280,10 @@ def _overlaps(operations: list[Operation]) -> Iterator[str]:
 
 
 def _overlap(before: Operation, after: Operation, tick: int) -> bool:
-    """Whether `after` was called before `before` returned. Equal times do not count.
+    """Whether two operations whose ranks overlap also do so by their times. Equal times do not count.
 
     On a coarse clock, a return that is the sum of a call and a duration is some ticks too late.
     """
-    if before.return_ is None or before.return_ < after.call:
-        return False
     if before.return_time is None:
         return True
     end = before.return_time
@@ -293,52 +292,53 @@ def _overlap(before: Operation, after: Operation, tick: int) -> bool:
     return not 0 <= end - after.call_time <= _SUM_TICKS * tick
 
 
-def _times(operations: list[Operation]) -> Iterator[str]:
-    backwards = [o for o in operations if o.return_time is not None and o.return_time < o.call_time]
+def _times(operations: Sequence[Operation]) -> Iterator[str]:
+    times = [*zip(field(operations, "call_time"), field(operations, "return_time"), strict=True)]
+    backwards = [at for at, (call, end) in enumerate(times) if end is not None and end < call]
     if backwards:
         yield (
             f"{count_of(len(backwards), 'operation')} returned before the call (first "
-            f"{place_of(backwards[0])}): take call and return times from the same monotonic clock"
+            f"{place_of(operations[backwards[0]])}): take call and return times from the same "
+            "monotonic clock"
         )
-    completed = [operation for operation in operations if operation.outcome is Outcome.OK]
-    instant = [operation for operation in completed if operation.return_time == operation.call_time]
-    if len(instant) >= max(_INSTANT_MIN, _INSTANT_SHARE * len(completed)):
+    outcomes = field(operations, "outcome")
+    completed = outcomes.count(Outcome.OK)
+    instant = [
+        at for at, (call, end) in enumerate(times) if call == end and outcomes[at] is Outcome.OK
+    ]
+    if len(instant) >= max(_INSTANT_MIN, _INSTANT_SHARE * completed):
         yield (
-            f"{len(instant)} of {len(completed)} completed operations took no time at all (first "
-            f"{place_of(instant[0])}): events with equal times count as concurrent, which hides "
-            "violations that a finer clock would show"
+            f"{len(instant)} of {completed} completed operations took no time at all (first "
+            f"{place_of(operations[instant[0]])}): events with equal times count as concurrent, "
+            "which hides violations that a finer clock would show"
         )
     yield from _clock(operations)
 
 
-def _clock(operations: list[Operation]) -> Iterator[str]:
-    points = [(o.call, o.call_time, o) for o in operations]
-    points += [
-        (o.return_, o.return_time, o)
-        for o in operations
-        if o.return_ is not None and o.return_time is not None
+def _clock(operations: Sequence[Operation]) -> Iterator[str]:
+    ranks = field(operations, "call") + field(operations, "return_")
+    times = field(operations, "call_time") + field(operations, "return_time")
+    count = len(operations)
+    returns = [
+        at for at in range(count, 2 * count) if ranks[at] is not None and times[at] is not None
     ]
-    points.sort(key=lambda point: point[0])
-    steps_back = [
-        (before, after, operation)
-        for (_, before, _), (_, after, operation) in pairwise(points)
-        if after < before
-    ]
-    if steps_back:
-        before, after, operation = max(steps_back, key=lambda step: step[0] - step[1])
+    points = sorted([*range(count), *returns], key=ranks.__getitem__)
+    if (in_order := picked(times, points)) != sorted(in_order):
+        one, other = max(pairwise(points), key=lambda step: times[step[0]] - times[step[1]])
+        before, after, operation = times[one], times[other], operations[other % count]
         yield (
             f"time goes back from {before} to {after} ({place_of(operation)}), but gong uses "
             "the order of the file. Check whether the file was reordered or the times come "
             "from several clocks"
         )
-    if points and WALL_CLOCK.start <= points[0][1] < WALL_CLOCK.stop:
+    if points and WALL_CLOCK.start <= times[points[0]] < WALL_CLOCK.stop:
         yield (
             "times look like a wall clock (ns since 1970), which may be set back or differ "
             "between machines: record time.monotonic_ns() on a single machine"
         )
 
 
-def _missing_read_results(operations: list[Operation]) -> Iterator[str]:
+def _missing_read_results(operations: Sequence[Operation]) -> Iterator[str]:
     """Say so if the recorder seems to omit read results, which looks like the loss of all writes."""
     gets = [o for o in operations if o.outcome is Outcome.OK and o.f in READS]
     puts = [o for o in operations if o.outcome is Outcome.OK and o.f in OVERWRITES]
@@ -355,7 +355,7 @@ def _missing_read_results(operations: list[Operation]) -> Iterator[str]:
         )
 
 
-def _values(operations: list[Operation], model: Model, horizon: int | None) -> Iterator[str]:
+def _values(operations: Sequence[Operation], model: Model, horizon: int | None) -> Iterator[str]:
     """Point out values that were read but never written, or written only by failed operations.
 
     An operation that returned after `horizon` is skipped, because it may have seen a write that is
@@ -407,7 +407,7 @@ def _values(operations: list[Operation], model: Model, horizon: int | None) -> I
 
 
 def _initial_value_hint(
-    operations: list[Operation], model: Model, unwritten: dict[Hashable, Operation]
+    operations: Sequence[Operation], model: Model, unwritten: dict[Hashable, Operation]
 ) -> str:
     """Suggest `--initial` if the only unwritten value, as the initial value, makes the check pass."""
     values = {token(got.output): got.output for got in unwritten.values()}

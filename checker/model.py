@@ -31,11 +31,14 @@ from msgspec import Struct
 
 lazy from gong.checker.answers import Answers, normalize_result, problem as answer_problem
 lazy from gong.checker.errors import ModelError, StepError, UnsupportedError
-lazy from gong.checker.limits import LimitReached, check_time
+lazy from gong.checker.limits import LimitReached, check_time, watched
+lazy from gong.checker.rows import field, position_of, taken
 lazy from gong.checker.support.initial_states import UnknownFormError, state_like
 lazy from gong.checker.support.user_code import place_of_definition
-lazy from gong.checker.values import Value, show, token, value_of
+lazy from gong.checker.values import Value, are_tokens, show, token, value_of
 lazy from gong.history import Operation, Outcome
+lazy from gong.history.columns import Field
+lazy from gong.history.python_calls import PythonCall
 
 State = Any
 """Any hashable value. Equal states must behave identically under all later actions."""
@@ -72,6 +75,9 @@ _DOUBTFUL_TYPES: Final = frozenset({
     type(iter(())), type(iter([])),
 })  # fmt: skip
 """Values of these types can be hashed, but are rarely or never meant as states."""
+
+
+_ACTION_FIELDS: Final[tuple[Field, ...]] = ("f", "value", "output", "key", "outcome", "pycall")
 
 
 class Several(Struct, frozen=True):
@@ -253,13 +259,25 @@ class Model(ABC):
 
     def action(self, operation: Operation) -> Action:
         """Return the part of an operation that `step` sees. Equal actions are interchangeable."""
-        output = operation.output
-        if operation.outcome is Outcome.UNKNOWN:
+        o = operation
+        return self._action_from(o.f, o.value, o.output, o.key, o.outcome, o.pycall)
+
+    def _action_from(  # noqa: PLR0917 - `map` passes them by position
+        self,
+        f: str,
+        value: Value,
+        output: Value,
+        key: Value,
+        outcome: Outcome,
+        pycall: PythonCall | None,
+    ) -> Action:
+        """The same for the fields of an operation, which `actions_of` reads from columns."""
+        del pycall
+        if outcome is Outcome.UNKNOWN:
             output = UNKNOWN
-        elif operation.f in self.answers:
-            output = normalize_result(self.answers[operation.f], operation.value, output)
-        value = None if operation.f in self.without_argument else operation.value
-        return Action(operation.f, value, output, operation.key)
+        elif f in self.answers:
+            output = normalize_result(self.answers[f], value, output)
+        return Action(f, None if f in self.without_argument else value, output, key)
 
     def reading(self, operations: Iterable[Operation]) -> Model:
         """Return this model, or a more lenient variant if `operations` have ambiguous results."""
@@ -409,6 +427,36 @@ def as_written(model: Model) -> Model:
 def defines(model: Model, method: str) -> bool:
     """Whether the model's class replaces the method of this name that `Model` has."""
     return getattr(type(as_written(model)), method) is not getattr(Model, method)
+
+
+def actions_of(operations: Sequence[Operation], model: Model) -> list[Action]:
+    """Return the action of each operation. This creates no operations, unless the model replaces `action`."""
+    owner = _inheriting(model, "action")
+    if owner is None or type(operations) is list:
+        return [*map(model.action, watched(operations))]
+    names, *others = (field(operations, name) for name in _ACTION_FIELDS)
+    return [*map(owner._action_from, watched(names), *others)]  # noqa: SLF001 - in this module
+
+
+def objects_of(operations: Sequence[Operation], model: Model) -> list[Hashable]:
+    """Return the `partition` of each operation. This creates no operations, unless the model replaces it."""
+    if _inheriting(model, "partition") is None:
+        return [*map(model.partition, watched(operations))]
+    keys = field(operations, "key")
+    return keys if are_tokens(keys) else [*map(token, watched(keys))]
+
+
+def on_object_of(index: int, operations: Sequence[Operation], model: Model) -> Sequence[Operation]:
+    """Return the operations on the same object as the one with this index."""
+    names = objects_of(operations, model)
+    own = names[position_of(index, operations)]
+    return taken(operations, [at for at, name in enumerate(watched(names)) if name == own])
+
+
+def _inheriting(model: Model, name: str) -> Model | None:
+    """Return the model to which this method is bound, if it is the one that `Model` defines."""
+    method = getattr(model, name)
+    return method.__self__ if getattr(method, "__func__", None) is getattr(Model, name) else None
 
 
 def copy_with[M: Model](model: M, **attributes: object) -> M:

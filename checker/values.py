@@ -13,7 +13,7 @@ not hashable.
 
 import math
 import reprlib
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from typing import Any, Final
 lazy import json
 
@@ -92,6 +92,11 @@ def token(value: Value) -> Hashable:
     except TypeError as why:
         raise IncomparableError(value) from why
     return value  # type: ignore[no-any-return]  # it is hashable
+
+
+def are_tokens(values: Iterable[Value]) -> bool:
+    """Whether each value is a string, an integer or null, and so is its own token."""
+    return _PLAIN.issuperset(map(type, values))
 
 
 def value_of(stand_in: Hashable) -> Value:

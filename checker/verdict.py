@@ -133,6 +133,10 @@ class Counterexample:
     lost_writes: tuple[tuple[Operation, Any], ...] = field(default=(), compare=False, repr=False)
     """The acknowledged writes that the last reads miss, each with its key. Commands and runs add them.
     """
+    other_orders: Sequence[Sequence[int]] = field(
+        default=(), compare=False, repr=False, kw_only=True
+    )
+    """The orders that the check had found for other keys, as indices. They have not been replayed."""
     fault_lines: int = field(default=0, compare=False, repr=False, kw_only=True)
     """How many lines about the faults commands and runs have appended to `explanation`."""
 

@@ -15,11 +15,12 @@ Equal words are equal values. Different words are different values, with two exc
 deduplicated: pairs, and texts that contain an object, whose members may come in any order.
 """
 
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import compress, repeat
+from itertools import compress, islice, repeat
+from operator import itemgetter
 from sys import intern
-from typing import Any, Final, cast, overload
+from typing import Any, Final, Literal, cast, overload
 
 import msgspec
 
@@ -44,6 +45,16 @@ NOWHERE: Final = -1
 
 NO_NUMBER: Final = -(2**63)
 """The time of a missing return, and the seq of an operation that has none."""
+
+type Field = Literal[
+    "index", "process", "f", "key", "value", "output", "outcome", "call", "return_", "call_time",
+    "return_time", "session", "pycall",
+]  # fmt: skip
+"""The fields of an `Operation` that `Columns.field` decodes."""
+
+_BATCH_MIN: Final = 16
+_BATCH_MAX: Final = 1024
+"""A view creates selected operations in growing batches, because a caller may need only the first few."""
 
 _WANTED: Final = {one: bytes(one in (None, o) for o in OUTCOMES) for one in (None, *OUTCOMES)}
 _CONSTANTS: Final = {NULL: None, TRUE: True, FALSE: False, ABSENT: None}
@@ -77,6 +88,13 @@ class Columns:
             return native.call_position, native.return_position, native.position_count
         calls, returns = self.ranks
         return calls, returns, 2 * len(native)
+
+    @cached_property
+    def succeeded(self) -> set[str]:
+        """The names of the operations of which at least one has the outcome OK."""
+        native, is_ok = self.native, _WANTED[Outcome.OK].ljust(256, b"\0")
+        numbers = bytes(compress(bytes(native.f), bytes(native.outcome).translate(is_ok)))
+        return {name for number, name in enumerate(native.names) if number in numbers}
 
     @cached_property
     def text_bytes(self) -> bytes:
@@ -176,32 +194,76 @@ class Columns:
 
     def operations(self, begin: int, end: int) -> Iterator[Operation]:
         """Create the operations from index `begin` up to, but not including, `end`."""
-        native, value = self.native, self.value
+        return self._operations(range(begin, end), itemgetter(slice(begin, end)))
+
+    def operations_at(self, indices: Sequence[int]) -> Iterator[Operation]:
+        """Create the operations with these indices."""
+        return self._operations(indices, lambda column: map(column.__getitem__, indices))
+
+    def field(self, name: Field, begin: int, end: int) -> Iterable[Any]:
+        """Return one field of the operations from `begin` up to `end`, without creating them."""
+        native, rows = self.native, slice(begin, end)
+        match name:
+            case "index":
+                return range(begin, end)
+            case "f":
+                return map([*map(intern, native.names)].__getitem__, native.f[rows])
+            case "outcome":
+                return map(OUTCOMES.__getitem__, native.outcome[rows])
+            case "call":
+                return self.ranks[0][rows]
+            case "return_":
+                return (None if rank == NOWHERE else rank for rank in self.ranks[1][rows])
+            case "call_time":
+                return self.times(native.call_time)[rows]
+            case "return_time":
+                stored = native.return_time[rows]
+                pairs = zip(stored, self.times(stored), strict=True)
+                return (None if word == NO_NUMBER else time for word, time in pairs)
+            case _:
+                column = None if name == "pycall" else getattr(native, name)
+                return repeat(None, end - begin) if column is None else self._values(column[rows])
+
+    def _values(self, words: Iterable[int]) -> Iterator[Value]:
+        """Like `value` for each word, but a number or a constant costs no call."""
+        value = self.value
+        return (
+            word >> 2 if word & 3 == NUMBER else value(word) if word & 3 else _CONSTANTS[word]
+            for word in words
+        )
+
+    def _operations(
+        self, indices: Sequence[int], select: Callable[[Sequence[Any]], Iterable[Any]]
+    ) -> Iterator[Operation]:
+        native = self.native
         names = [intern(name) for name in native.names]
         calls, returns = self.ranks
 
-        def words(column: memoryview[int] | None, default: int) -> Iterator[int]:
-            return repeat(default) if column is None else iter(column[begin:end])
+        def words(column: memoryview[int] | None, default: int) -> Iterable[int]:
+            return repeat(default) if column is None else select(column)
+
+        def values(column: memoryview[int] | None) -> Iterable[Value]:
+            return repeat(None) if column is None else self._values(select(column))
 
         rows = zip(
-            range(begin, end),
-            native.process[begin:end],
-            native.f[begin:end],
-            words(native.key, ABSENT),
-            native.value[begin:end],
-            native.output[begin:end],
-            native.outcome[begin:end],
-            calls[begin:end],
-            returns[begin:end],
-            self.times(native.call_time)[begin:end],
-            self.times(native.return_time)[begin:end],
-            native.return_time[begin:end],
-            words(native.session, NULL),
+            indices,
+            values(native.process),
+            select(native.f),
+            values(native.key),
+            values(native.value),
+            values(native.output),
+            select(native.outcome),
+            select(calls),
+            select(returns),
+            select(self.times(native.call_time)),
+            select(self.times(native.return_time)),
+            select(native.return_time),
+            values(native.session),
             words(native.seq, NO_NUMBER),
-            words(native.node, NULL),
-            words(native.error, NULL),
+            values(native.node),
+            values(native.error),
             words(native.stamp, NULL),
-            native.line[begin:end],
+            select(native.line),
             words(native.column, 0),
             strict=False,
         )
@@ -211,20 +273,20 @@ class Columns:
         ) in rows:  # fmt: skip
             yield self.operation_class(
                 index=index,
-                process=value(process),
+                process=process,
                 f=names[f],
-                key=value(key),
-                value=value(argument),
-                output=value(output),
+                key=key,
+                value=argument,
+                output=output,
                 outcome=OUTCOMES[outcome],
                 call=call,
                 return_=None if return_ == NOWHERE else return_,
                 call_time=call_time,
                 return_time=None if stored_time == NO_NUMBER else return_time,
-                session=value(session),
+                session=session,
                 seq=None if seq == NO_NUMBER else seq,
-                node=value(node),
-                error=value(error),
+                node=node,
+                error=error,
                 stamp=None if stamp == NULL else self._stamp(stamp),
                 line=None if line == NOWHERE else position(line, column) if column else line,
             )
@@ -248,7 +310,10 @@ class OperationsView(Sequence[Operation]):
 
     def __init__(self, columns: Columns) -> None:
         self.columns: Final = columns
+        self.fields: Final[dict[Field, list[Any]]] = {}
+        """The fields of the first operations, as far as they have been decoded for earlier readers."""
         self._all: list[Operation] | None = None
+        self._some: dict[int, Operation] = {}
 
     def __len__(self) -> int:
         return len(self.columns)
@@ -268,10 +333,24 @@ class OperationsView(Sequence[Operation]):
     def __iter__(self) -> Iterator[Operation]:
         return self._made() if self._all is None else iter(self._all)
 
+    def at(self, indices: Iterable[int]) -> Iterator[Operation]:
+        """Yield the operations with these indices. Each is created only once."""
+        return self._selected(indices) if self._all is None else map(self._all.__getitem__, indices)
+
+    def _selected(self, indices: Iterable[int]) -> Iterator[Operation]:
+        made, rest, size = self._some, iter(indices), _BATCH_MIN
+        while batch := [*islice(rest, size)]:
+            if missing := [index for index in batch if index not in made]:
+                made.update(zip(missing, self.columns.operations_at(missing), strict=True))
+            yield from map(made.__getitem__, batch)
+            size = min(2 * size, _BATCH_MAX)
+
     def _made(self) -> Iterator[Operation]:
         # Yield them one by one, so that a caller that times out or needs only a few can stop early.
         made: list[Operation] = []
-        for operation in self.columns.operations(0, len(self)):
+        count = len(self)
+        has_most = 2 * len(self._some) > count
+        for operation in self.at(range(count)) if has_most else self.columns.operations(0, count):
             made.append(operation)
             yield operation
         self._all = made

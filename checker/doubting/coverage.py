@@ -14,6 +14,7 @@ lazy from gong.checker.limits import LimitReached, limited
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.rows import recorded_calls
 lazy from gong.checker.stages.case import Case
 lazy from gong.checker.stages.doubts import guarding
 lazy from gong.checker.values import Value, token
@@ -75,7 +76,8 @@ def _returns_object_again(history: History, model: Model) -> bool:
     """A registry that discards its updates would create a new object each time, with the same attributes."""
     if is_built_in(model) or class_model(model) is None:
         return False
-    numbers = [n for o in history.operations if o.pycall for n in {*(o.pycall.objects or ())} if n]
+    recorded = recorded_calls(history.operations)
+    numbers = [n for o in recorded if o.pycall for n in {*(o.pycall.objects or ())} if n]
     return len(set(numbers)) < len(numbers)
 
 
@@ -108,8 +110,7 @@ def no_result(history: History, succeeded: Sequence[str]) -> Finding:
 def _succeeded(history: History) -> set[str]:
     if (columns := history.columns) is None:
         return {o.f for o in history.operations if o.outcome is Outcome.OK}
-    native = columns.native
-    return {f for f in native.names if columns.words(native.process, [f], Outcome.OK)}
+    return columns.succeeded
 
 
 def _says_more(row: InputRow, kind: Answer) -> bool:

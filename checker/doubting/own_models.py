@@ -14,6 +14,7 @@ lazy from gong.checker.errors import ModelError
 lazy from gong.checker.limits import LimitReached, limited, watched
 lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.rows import recorded_calls, with_indices
 lazy from gong.checker.stages.case import Case
 lazy from gong.checker.stages.doubts import guarding
 lazy from gong.checker.support.user_code import place_of_definition
@@ -37,7 +38,7 @@ def unchecked_results(history: History, model: Model) -> Iterator[Finding]:
     """
     if (own := class_model(model)) is None:
         return
-    recorded = [o for o in history.operations if o.pycall is not None and o.f in own.operations]
+    recorded = [o for o in recorded_calls(history.operations) if o.f in own.operations]
     are_instances = all(o.pycall and o.pycall.is_instance for o in recorded)
     returned: dict[str, Counter[bool]] = {}
     for o in recorded:
@@ -86,10 +87,9 @@ def _accepts_all(
     order: Sequence[int], operations: Sequence[Operation], model: Model, *, varies_results: bool
 ) -> bool:
     """Replay the order, and try some operations of each kind with other results and in other states."""
-    by_index = {o.index: o for o in watched(operations)}
     states: dict[Hashable, State] = {}
     tried = Counter[tuple[str, bool, bool]]()
-    for operation in map(by_index.__getitem__, watched(order)):
+    for operation in watched(with_indices(order, operations)):
         action, part = model.action(operation), model.partition(operation)
         state = states.get(part, model.initial)
         states[part] = after = model.after(state, action)

@@ -4,7 +4,8 @@ A check stops at the first violation. Keys are independent under linearizability
 checked one by one afterwards, for as long as a small allowance of time lasts.
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import repeat
 from math import inf
@@ -23,14 +24,19 @@ from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, OUTCOMES, Columns
 lazy from gong.checker import pipeline
 lazy from gong.checker.budget import WORK_PER_S, Budget, Meter, meter_since
-lazy from gong.checker.errors import OperationError
+lazy from gong.checker.errors import OperationError, VariantError
 lazy from gong.checker.follow_up.time_allowance import allowed_work
 lazy from gong.checker.input.interpretation import interpreted
 lazy from gong.checker.input.scope import without_annotations
 lazy from gong.checker.limits import LimitReached, limited, watched
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.per_key.one_key import check_key
+lazy from gong.checker.linearizability.search.partition import partition
 lazy from gong.checker.linearizability.versioned.native import order_natively
+lazy from gong.checker.linearizability.witness import replaying_later, validate_order
 lazy from gong.checker.model import Model, defines
 lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.rows import field, taken
 lazy from gong.checker.stages.case import Options
 lazy from gong.checker.values import token, value_of
 lazy from gong.checker.verdict import NotLinearizable, Undecided, ViolatedKeys
@@ -72,13 +78,16 @@ def with_violated_keys(
     meter = meter_since(budget, started)
     # One `step` of a user's model may take far longer than the work that is counted for it.
     most_s = inf if is_built_in(model) else max(1.0, meter.spent / WORK_PER_S)
-    count = _Count(history, model, meter.allowing(work, most_s=most_s))
+    # Each key is a whole object, so the searches may cut it into excerpts.
+    count = _Count(
+        history, model, meter.allowing(work, is_excerpt=is_built_in(model), most_s=most_s)
+    )
     count.violated.add(model.partition(history.operations[verdict.counterexample.operation]))
     try:
         with limited(count.meter):
             if order_by_zones(history, model, count.violated, count.meter) is not None:
                 return replace(verdict, keys=ViolatedKeys(len(count.violated), unchecked=0))
-            count.key_by_key()
+            count.key_by_key(verdict.counterexample.other_orders)
     except LimitReached:
         pass  # the keys that are left are reported as unchecked
     unchecked = max(0, total - len(count.violated) - count.valid)
@@ -121,17 +130,42 @@ class _Count:
         self.violated: set[Hashable] = set()
         self.valid = 0
 
-    def key_by_key(self) -> None:
-        """Check each remaining key as a history of its own."""
+    def key_by_key(self, orders: Iterable[Sequence[int]]) -> None:
+        """Check each remaining key as a history of its own. `orders` are those that are known for some keys."""
         by_key = indices_by_key(self._history, self._model)
         parts = [indices for key, indices in by_key.items() if key not in self.violated]
-        parts = self._not_ordered_by_versions(parts)
+        parts = sorted(self._not_ordered_by_versions(parts), key=len)
         operations = self._history.operations
+        if not is_built_in(self._model):
+            self._search_all([taken(operations, indices) for indices in parts], orders)
+            return
         if parts and len(operations) <= _LISTED_MAX:
             operations = list(watched(operations))
-        for done, indices in enumerate(watched(sorted(parts, key=len))):
+        for done, indices in enumerate(watched(parts)):
             part = [structs.replace(operations[i], index=n) for n, i in enumerate(watched(indices))]
-            self._check(part, self.meter.part(min(_SHARES_MAX, len(parts) - done)).as_budget())
+            self._check(part, self._share(len(parts) - done).as_budget())
+
+    def _share(self, keys_left: int) -> Meter:
+        return self.meter.part(min(_SHARES_MAX, keys_left))
+
+    def _search_all(
+        self, parts: list[Sequence[Operation]], orders: Iterable[Sequence[int]]
+    ) -> None:
+        """A user's model has no engines on columns, so its keys go straight to the search."""
+        model, operations = self._model, self._history.operations
+        known = {model.partition(operations[order[0]]): order for order in orders if order}
+        model = model.reading(without_annotations(operations, model))
+        for done, part in enumerate(watched(parts)):
+            order = known.get(name := model.partition(part[0]))
+            with suppress(OperationError, VariantError):  # this key stays unchecked
+                if order is None:
+                    with replaying_later():
+                        _, found = check_key(part, model, "auto", self._share(len(parts) - done))
+                    if isinstance(found, Refuted):
+                        self.violated.add(name)
+                    order = found.order if isinstance(found, Accepted) else None
+                if order is not None and validate_order(part, model, order) is None:
+                    self.valid += 1
 
     def _not_ordered_by_versions(self, parts: list[list[int]]) -> list[list[int]]:
         """Count the keys that the native order by versions shows to be valid, and return the rest."""
@@ -163,16 +197,9 @@ def indices_by_key(history: History, model: Model) -> dict[Hashable, list[int]]:
     """Return the indices of each key's operations, without those that failed."""
     columns = history.columns
     parts: dict[Hashable, list[int]] = {}
-    is_plain = (
-        columns is not None
-        and not defines(model, "partition")
-        and set(columns.native.names) <= set(model.operations)
-    )
-    if columns is None or not is_plain:
-        for operation in watched(without_annotations(history.operations, model)):
-            if operation.outcome is not Outcome.FAILED:
-                parts.setdefault(model.partition(operation), []).append(operation.index)
-        return parts
+    if columns is None or not is_built_in(model) or not _is_plain(columns, model):
+        found = partition(without_annotations(history.operations, model), model)
+        return {key: field(part, "index") for key, part in found.items()}
     by_word: dict[int, list[int]] = {}
     keys = repeat(ABSENT) if columns.native.key is None else columns.native.key
     rows = enumerate(zip(keys, columns.native.outcome, strict=False))
@@ -182,6 +209,10 @@ def indices_by_key(history: History, model: Model) -> dict[Hashable, list[int]]:
     for word, indices in watched(by_word.items()):
         parts.setdefault(token(columns.value(word)), []).extend(indices)
     return parts
+
+
+def _is_plain(columns: Columns, model: Model) -> bool:
+    return not defines(model, "partition") and set(columns.native.names) <= set(model.operations)
 
 
 def _leave_out(columns: Columns, key: object, outcomes: bytearray) -> bool:

@@ -16,13 +16,14 @@ lazy from gong.checker.input.outside import guarding
 lazy from gong.checker.input.representations import differs_only_in_order, is_sorted
 lazy from gong.checker.input.trials import attempt, in_likely_order, sample
 lazy from gong.checker.limits import watched
-lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model
+lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, actions_of, on_object_of
 lazy from gong.checker.models.classes.model import ClassModel, class_model, is_match
 lazy from gong.checker.models.classes.orders import Ascending, Descending
 lazy from gong.checker.models.classes.results import Raised, readable
 lazy from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
 lazy from gong.checker.models.watching.locality import only_read
 lazy from gong.checker.models.watching.purity import changes_nothing
+lazy from gong.checker.rows import field, position_of
 lazy from gong.checker.values import Value, show, token
 lazy from gong.history import Operation
 
@@ -59,6 +60,9 @@ def _compare_copies(
         with suppress(StepError):
             after = own.step(state, replace(action, output=UNKNOWN))
             after_call(action.f)
+            # A restored object may have another snapshot than its original.
+            if action.f not in own.updates and state != after != snapshot(restored(state)):
+                own.updates.add(action.f)
             result = own.call(restored(state), action)
             if len(repeated := calls.setdefault(action.f, [])) < _REPEATED_MAX:
                 repeated.append((state, action, result, after))
@@ -174,14 +178,11 @@ def doubt_of_class(operations: Sequence[Operation], model: Model, culprit: int) 
     """
     if (own := class_model(model)) is None:
         return None
-    stuck = next(one for one in watched(operations) if one.index == culprit)
-    name, value = model.partition(stuck), restored(own.created)
-    for one in watched(in_likely_order(operations, model)):
-        if one.index == culprit:
-            break
-        if model.partition(one) == name:
-            with suppress(ModelError):  # the method need not expect this order
-                own.allows(value, replace(own.action(one), output=UNKNOWN))
+    stuck, value = operations[position_of(culprit, operations)], restored(own.created)
+    ordered = in_likely_order(on_object_of(culprit, operations, model), model)
+    for earlier in watched(actions_of(ordered[: position_of(culprit, ordered)], own)):
+        with suppress(ModelError):  # the method need not expect this order
+            own.allows(value, replace(earlier, output=UNKNOWN))
     state = snapshot(value)
     result = own.call(value, action := own.action(stuck))
     # A recording knows whether its result was a set, but a list in a file may stand for one.
@@ -194,7 +195,7 @@ def doubt_of_class(operations: Sequence[Operation], model: Model, culprit: int) 
         )
     if action.f == "__enter__":  # the model of a lock raises an exception where the lock waits
         return None
-    if type(result) is not Raised or any(one.output == result.name for one in watched(operations)):
+    if type(result) is not Raised or result.name in field(operations, "output"):
         return None
     return (
         f"Check the model: {own.name}.{action.f} raises {result.name} in the state "

@@ -30,8 +30,7 @@ def unsuccessful_kinds(history: History, model: Model | None) -> dict[str, list[
         names = {o.f for o in history.operations}
         names -= {o.f for o in history.operations if o.outcome is Outcome.OK}
     else:
-        native = columns.native
-        names = {f for f in native.names if not columns.words(native.process, [f], Outcome.OK)}
+        names = set(columns.native.names) - columns.succeeded
     names -= _MAY_NEVER_SUCCEED
     if history.nil_reads:  # the system has answered them
         names.discard(history.operations[history.nil_reads[0]].f)

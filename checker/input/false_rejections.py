@@ -8,6 +8,7 @@ passes is not examined. Each rule observes what the model does with a changed ac
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
+from functools import cached_property
 from typing import Final, NoReturn
 
 from msgspec.structs import replace
@@ -32,10 +33,21 @@ lazy from gong.checker.input.representations import (
 )
 lazy from gong.checker.input.trials import Trial, attempt, in_likely_order, sample, spread
 lazy from gong.checker.limits import LimitReached, limited, watched
-lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, as_written, each_of
+lazy from gong.checker.model import (
+    ILLEGAL,
+    UNKNOWN,
+    Action,
+    Model,
+    State,
+    actions_of,
+    as_written,
+    each_of,
+    on_object_of,
+)
 lazy from gong.checker.models.classes.model import acknowledges, class_model, place_of_model
 lazy from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded
 lazy from gong.checker.models.source.comparisons import Comparisons, FailedComparison
+lazy from gong.checker.rows import position_of
 lazy from gong.checker.values import Value, scalars, show, token
 lazy from gong.checker.verdict import Counterexample
 lazy from gong.history import Operation
@@ -88,17 +100,16 @@ def reject_false_rejection(
 def _examine(
     operations: Sequence[Operation], model: Model, found: Counterexample, *, is_unwrapped: bool
 ) -> None:
-    culprit = next(one for one in watched(operations) if one.index == found.operation)
-    name, end = model.partition(culprit), culprit.return_ or culprit.call
-    ordered = in_likely_order(operations, model)
-    part = [one for one in ordered if model.partition(one) == name]
+    culprit = operations[position_of(found.operation, operations)]
+    end = culprit.return_ or culprit.call
+    part = [*watched(in_likely_order(on_object_of(found.operation, operations, model), model))]
     earlier = [one for one in part if one.call <= end]
     before = sample(earlier)
     tried = before + sample([one for one in part if one.call > end], 0)
     if class_model(model) is not None:
         reject_class_mistakes(tried, model)
         reject_false_copies(part, model)
-    examination = _Examination(model, ordered)
+    examination = _Examination(model, operations)
     trials, rejected = examination.replay(tried)
     action = model.action(culprit)
     states = [
@@ -117,11 +128,16 @@ def _examine(
 class _Examination:
     def __init__(self, model: Model, operations: Sequence[Operation]) -> None:
         self._model = model
-        self._actions: dict[str, list[Action]] = defaultdict(list)
+        self._operations = operations
+
+    @cached_property
+    def _actions(self) -> dict[str, list[Action]]:
         """The actions with known results, by their names."""
-        for one in watched(operations):
-            if (action := model.action(one)).output is not UNKNOWN:
-                self._actions[action.f].append(action)
+        found = defaultdict(list)
+        for action in actions_of(in_likely_order(self._operations, self._model), self._model):
+            if action.output is not UNKNOWN:
+                found[action.f].append(action)
+        return found
 
     def _refuse(self, action: Action, mistake: str) -> NoReturn:
         place = place_of_model(self._model, action.f)
@@ -413,12 +429,12 @@ class _Examination:
     def _reject_missing_result(self, trial: Trial, states: list[State]) -> None:
         """Refuse a method that returns None through another function, where the history acknowledges it."""
         _, action, state = trial
-        recorded = self._actions[action.f]
         if class_model(self._model) is None or self._model.is_observer(action):
             return
-        if not all(
-            one.output is not None and acknowledges(one.output, one.value) for one in recorded
-        ):
+        # The first test is one case of the second, and spares most histories a pass over all operations.
+        if action.output is not UNKNOWN and not _is_acknowledged(action):
+            return
+        if not all(map(_is_acknowledged, self._actions[action.f])):
             return
         if all(self._allows(each, action, output=None) for each in (state, *states)):
             self._refuse(
@@ -438,6 +454,10 @@ class _Examination:
 
 def _request(action: Action) -> str:
     return action.f if action.value is None else f"{action.f} {show(action.value)}"
+
+
+def _is_acknowledged(action: Action) -> bool:
+    return action.output is not None and acknowledges(action.output, action.value)
 
 
 def _holds_unknown(state: State) -> bool:

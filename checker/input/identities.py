@@ -23,7 +23,8 @@ lazy from gong.checker.values import Value
 lazy from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
 lazy from gong.findings import Finding, Kind
 lazy from gong.history import Operation, Outcome
-lazy from gong.history.recording.identities import constants_of, is_handle, objects_in
+lazy from gong.history.recording.identities import is_handle, objects_in
+lazy from gong.introspection.parts import constants_of
 
 type Recheck = Callable[[list[Operation], Model], Verdict]
 

@@ -23,6 +23,7 @@ lazy from gong.checker.input.trials import in_likely_order, sample
 lazy from gong.checker.limits import LimitReached, current_meter, watched
 lazy from gong.checker.model import ILLEGAL, Action, Model, Several, State, as_written
 lazy from gong.checker.models.classes.model import ClassModel, class_model
+lazy from gong.checker.rows import by_responses, field, first_of_each, taken
 lazy from gong.checker.support.user_code import place_of_definition
 lazy from gong.history import Operation, Outcome
 
@@ -72,7 +73,7 @@ def reject_mistakes(operations: Sequence[Operation], model: Model) -> None:
 
 def _examine_class(operations: Sequence[Operation], model: ClassModel) -> None:
     examined = _examined.setdefault(model.kind, Counter())
-    if all(examined[one.f] >= _EXAMINED_MAX for one in operations):
+    if all(examined[f] >= _EXAMINED_MAX for f in {*field(operations, "f")}):
         return
     tried = sample(in_likely_order(operations, model), 0)
     reject_class_mistakes(tried, model)
@@ -98,13 +99,22 @@ def _reject_hidden_state(trials: list[_Trial], model: Model) -> None:
 def _trials(operations: Sequence[Operation], model: Model) -> Iterator[_Trial]:
     """Apply operations until each kind has been tried, and refuse a `step` that changes its state."""
     states: dict[Hashable, State] = {}
-    tried, end = Counter[tuple[str, type, bool]](), current_meter().spent + _TRIALS_WORK
+    end = current_meter().spent + _TRIALS_WORK
     has_mutable_states = False
-    completed = [o for o in watched(operations) if o.outcome is Outcome.OK]
-    for operation in watched(sorted(completed, key=lambda o: o.return_ or 0)):
-        tried[kind := (operation.f, type(operation.output), operation.output is True)] += 1
-        if tried[kind] > _TRIALS_PER_KIND and not has_mutable_states:
-            continue  # any branch of `step` might change a mutable state
+    ok = Outcome.OK
+    answered = [at for at, outcome in enumerate(field(operations, "outcome")) if outcome is ok]
+    completed = by_responses(taken(operations, answered))
+    results = zip(field(completed, "f"), field(completed, "output"), strict=True)
+    kinds: list[Hashable] = [(f, type(output), output is True) for f, output in watched(results)]
+
+    def tried() -> Iterator[Operation]:
+        for at in first_of_each(kinds, _TRIALS_PER_KIND):
+            yield completed[at]
+            if has_mutable_states:  # any branch of `step` might change such a state
+                yield from completed[at + 1 :]
+                return
+
+    for operation in watched(tried()):
         if current_meter().spent > end:
             return
         action, part = model.action(operation), model.partition(operation)

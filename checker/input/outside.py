@@ -4,7 +4,7 @@ A check goes back to earlier copies of the object, and no copy includes such sta
 or a memo changes too, but does no harm. To tell them apart, gong repeats the calls with and without the changes.
 """
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final, NoReturn
 
@@ -24,7 +24,7 @@ _NEIGHBOURS: Final = 4
 
 @contextmanager
 def guarding(
-    model: Model, operations: Callable[[], Iterable[Operation]]
+    model: Model, operations: Callable[[], Sequence[Operation]]
 ) -> Iterator[Callable[[str], None]]:
     """Watch the state outside a class's instances, and restore it after the block. Other models are ignored.
 
@@ -85,7 +85,7 @@ class _Experiment:
     def __init__(
         self,
         model: ClassModel,
-        operations: Iterable[Operation],
+        operations: Sequence[Operation],
         outside: OutsideState,
         names: list[str],
     ) -> None:

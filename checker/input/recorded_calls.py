@@ -14,6 +14,7 @@ lazy from gong.checker.input.outside import reject_recorded_changes
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.classes.model import ClassModel, class_model
 lazy from gong.checker.models.classes.snapshots import restored
+lazy from gong.checker.rows import recorded_calls
 lazy from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Verdict
 lazy from gong.history import Operation
 lazy from gong.history.python_calls import INSTANCE, OUTSIDE_STATE, SOLE_INSTANCE, WAIT_PARAMETERS
@@ -33,7 +34,7 @@ def questioned(
     own = class_model(model)
     if own is None or not isinstance(verdict, Linearizable | NotLinearizable):
         return verdict
-    recorded = [o for o in operations if o.pycall is not None and o.f in own.operations]
+    recorded = [o for o in recorded_calls(operations) if o.f in own.operations]
     if isinstance(verdict, Linearizable):
         notes = [unchecked_exceptions(recorded)]
     else:
@@ -73,7 +74,7 @@ def identities_in(
     """Return what a pass of a class has not compared, if the recorded object has returned objects of its own."""
     if (own := class_model(model)) is None or not isinstance(verdict, Linearizable):
         return None
-    if not any(o.pycall and any(o.pycall.objects or ()) for o in operations):
+    if not any(o.pycall and any(o.pycall.objects or ()) for o in recorded_calls(operations)):
         return None
     is_own_class = header.get(SOLE_INSTANCE) == own.name
     return Identities(verdict, list(operations), own, is_own_class=is_own_class)

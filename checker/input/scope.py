@@ -24,6 +24,7 @@ lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.catalogue import MODELS
 lazy from gong.checker.models.classes.model import class_model
+lazy from gong.checker.rows import field
 lazy from gong.checker.values import IncomparableError, Value, show, token
 lazy from gong.history import Event, History, Invocation, Ok, Operation, Outcome
 lazy from gong.history.columns import ABSENT, NULL, TEXT
@@ -170,14 +171,15 @@ def _of_clients(operations: Sequence[Operation], model: Model) -> Sequence[Opera
     return [operation for operation in watched(operations) if operation.process not in annotators]
 
 
-def annotations_of(operations: Iterable[Operation], model: Model) -> dict[int | str, Operation]:
+def annotations_of(operations: Sequence[Operation], model: Model) -> dict[int | str, Operation]:
     """Return the first operation of each process that recorded only annotations.
 
     Raises:
         OperationError: see `client_history`.
     """
     known = frozenset(model.operations)
-    if not known:  # only `step` knows which operations are valid
+    # Without these names, only `step` knows which operations are valid.
+    if not known or known.issuperset(field(operations, "f")):
         return {}
     foreign: dict[int | str, Operation] = {}
     for operation in watched(operations):

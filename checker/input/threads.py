@@ -47,7 +47,7 @@ def with_changing_results(operations: Sequence[Operation], model: ClassModel) ->
     return {f for f, result, at_first in results if token(readable(result)) != at_first}
 
 
-def _depends_on_caller(calls: list[Operation], model: ClassModel) -> str | None:
+def _depends_on_caller(calls: Sequence[Operation], model: ClassModel) -> str | None:
     """Run the calls on two objects, one at a time. Return the first method whose results differ."""
     here, there = _caller(model), _caller(model)
     pool = [ThreadPoolExecutor(1) for _ in range(_THREADS_MAX)]

@@ -1,13 +1,13 @@
 """Apply the operations of a history to a user's model, to obtain states in which to examine it."""
 
-from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 lazy from gong.checker.errors import ModelError
 lazy from gong.checker.limits import watched
 lazy from gong.checker.model import ILLEGAL, Action, Model, State
-lazy from gong.history import Operation, Outcome
+lazy from gong.checker.rows import by_responses, field, first_of_each, possible, taken
+lazy from gong.history import Operation
 
 _FIRST: Final = 200
 """Most mistakes show at the first use of an operation, but some need a state with several entries."""
@@ -23,30 +23,21 @@ class Trial(NamedTuple):
     state: State
 
 
-def in_likely_order(operations: Iterable[Operation], model: Model) -> list[Operation]:
+def in_likely_order(operations: Sequence[Operation], model: Model) -> Sequence[Operation]:
     """Return the operations that may have taken effect by their responses, or else by their calls.
 
     That need not be a valid order. Operations that do not fit the model are left to the search to report.
     """
-    known = model.operations
-    return sorted(
-        (
-            one
-            for one in watched(operations)
-            if one.outcome is not Outcome.FAILED and (not known or one.f in known)
-        ),
-        key=lambda one: one.call if one.return_ is None else one.return_,
-    )
+    return by_responses(possible(operations, model.operations))
 
 
 def sample(operations: Sequence[Operation], first: int = _FIRST) -> list[Operation]:
     """Return the first operations, a few more of each name and outcome, and the last one."""
-    counts, found = Counter[tuple[str, Outcome]](), []
-    for number, one in enumerate(watched(operations), start=1):
-        counts[kind := (one.f, one.outcome)] += 1
-        if number <= first or counts[kind] <= _PER_KIND or number == len(operations):
-            found.append(one)
-    return found
+    # The hash of an outcome is a Python function, and that of its identity is not.
+    kinds = [*zip(field(operations, "f"), map(id, field(operations, "outcome")), strict=True)]
+    positions = range(len(kinds))
+    chosen = {*positions[:first], *positions[-1:], *first_of_each(kinds, _PER_KIND)}
+    return [*watched(taken(operations, sorted(chosen)))]
 
 
 def attempt(model: Model, state: State, action: Action) -> State:

@@ -18,7 +18,7 @@ lazy from gong.checker.errors import ModelError
 lazy from gong.checker.explain.hard_keys import Suspicion, hard_key
 lazy from gong.checker.limits import LimitReached, limited, watched
 lazy from gong.checker.linearizability.shrink.cut_down import cut_down_within
-lazy from gong.checker.model import Model, defines
+lazy from gong.checker.model import Model, defines, on_object_of
 lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.locality import has_source
 lazy from gong.checker.support.shrink_steps import Rule
@@ -189,8 +189,7 @@ def _has_order(found: Counterexample, operations: Sequence[Operation], model: Mo
 def _object_of(
     found: Counterexample, operations: Sequence[Operation], model: Model
 ) -> list[Operation]:
-    name = next(model.partition(o) for o in watched(operations) if o.index == found.operation)
-    return [o for o in watched(operations) if model.partition(o) == name]
+    return [*watched(on_object_of(found.operation, operations, model))]
 
 
 def _refutation(flaw: Flaw, model: Model, declared: list[str]) -> str:

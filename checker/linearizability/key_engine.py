@@ -1,5 +1,7 @@
 """The interface of the Python engines, which check one key at a time."""
 
+from __future__ import annotations  # a struct would import the types of its fields
+
 from collections.abc import Iterable
 from typing import Protocol
 

@@ -7,60 +7,106 @@ An order is a linearization of a history when
 - the model, applying the operations in that order, allows the result of each.
 """
 
-from collections.abc import Hashable, Iterable, Sequence
-from itertools import accumulate
-from operator import attrgetter, itemgetter
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from itertools import accumulate, compress, repeat
+from math import inf
+from operator import is_, is_not
 
-lazy from gong.checker.errors import ModelError
+from gong.checker.errors import ModelError
 lazy from gong.checker.limits import watched
-lazy from gong.checker.model import Model, Running
+lazy from gong.checker.model import Model, Running, actions_of, objects_of
 lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.rows import field, picked, with_indices
 lazy from gong.history import Operation, Outcome
+
+_is_replayed_later: ContextVar[bool] = ContextVar("is_replayed_later", default=False)
+
+
+class ReplayError(ModelError):
+    """A user's model has refused an order that a search has found."""
 
 
 def validate_order(
     operations: Iterable[Operation], model: Model, order: Sequence[int]
 ) -> str | None:
     """Return the reason why `order` (indices) is not a linearization, or None if it is one."""
-    by_index = {operation.index: operation for operation in watched(operations)}
+    if not isinstance(operations, Sequence):
+        operations = [*watched(operations)]
+    indices, outcomes = field(operations, "index"), field(operations, "outcome")
+    if (wrong := _wrong_selection(indices, outcomes, order)) is not None:
+        return wrong
+    ordered = with_indices(order, operations)
+    if (at := _first_late(ordered)) is not None:
+        return f"operation {order[at]} is ordered after one that started after it had completed"
+    if (at := _first_misfit(ordered, model)) is not None:
+        return (
+            f"operation {order[at]} cannot return its recorded result at its position in the order"
+        )
+    return None
+
+
+def _wrong_selection(
+    indices: list[int], outcomes: list[Outcome], order: Sequence[int]
+) -> str | None:
     placed = set(watched(order))
     if len(placed) != len(order):
         return "an operation appears twice in the order"
-    for operation in watched(by_index.values()):
-        if operation.outcome is Outcome.OK and operation.index not in placed:
-            return f"operation {operation.index} completed but is missing from the order"
-    objects: dict[Hashable, Running] = {}
-    latest_call: int | None = None
-    for index in watched(order):
-        candidate = by_index.get(index)
-        if candidate is None or candidate.outcome is Outcome.FAILED:
-            return f"operation {index} is in the order, but it failed or does not exist"
-        # One pass is enough: if any earlier operation was called after this one returned, then so
-        # was the earlier operation with the latest call.
-        if latest_call is None or candidate.call > latest_call:
-            latest_call = candidate.call
-        if candidate.return_ is not None and candidate.return_ < latest_call:
-            return f"operation {index} is ordered after one that started after it had completed"
-        part = model.partition(candidate)
-        running = objects.get(part)
-        if running is None:
-            running = objects[part] = model.running()
-        if not running.play(model.action(candidate)):
-            return (
-                f"operation {index} cannot return its recorded result at its position in the order"
-            )
+    if missing := {*compress(indices, map(is_, outcomes, repeat(Outcome.OK)))} - placed:
+        return f"operation {min(missing)} completed but is missing from the order"
+    placed.difference_update(compress(indices, map(is_not, outcomes, repeat(Outcome.FAILED))))
+    if placed:
+        return f"operation {min(placed)} is in the order, but it failed or does not exist"
     return None
+
+
+def _first_late(ordered: Sequence[Operation]) -> int | None:
+    """One pass is enough: if an earlier operation was called after one returned, so was that with the latest call."""
+    latest = -inf
+    ranks = zip(field(ordered, "call"), field(ordered, "return_"), strict=True)
+    for at, (call, return_) in enumerate(watched(ranks)):
+        if call > latest:  # noqa: PLR1730 - for speed
+            latest = call
+        if return_ is not None and return_ < latest:
+            return at
+    return None
+
+
+def _first_misfit(ordered: Sequence[Operation], model: Model) -> int | None:
+    objects = defaultdict[Hashable, Running](model.running)
+    names, actions = objects_of(ordered, model), actions_of(ordered, model)
+    for at, action in enumerate(watched(actions)):
+        if not objects[names[at]].play(action):
+            return at
+    return None
+
+
+@contextmanager
+def replaying_later() -> Iterator[None]:
+    """Tell the searches in this block that `replay` gets each order, so that they need not confirm a guess."""
+    token = _is_replayed_later.set(True)
+    try:
+        yield
+    finally:
+        _is_replayed_later.reset(token)
+
+
+def is_replayed_later() -> bool:
+    """Whether this is within `replaying_later`."""
+    return _is_replayed_later.get()
 
 
 def replay(operations: Iterable[Operation], model: Model, order: Sequence[int]) -> None:
     """Validate an order that a search has found.
 
     Raises:
-        ModelError: the order is invalid, and the model is a user's.
+        ReplayError: the order is invalid, and the model is a user's.
     """
     wrong = validate_order(operations, model, order)
     if wrong is not None and not is_built_in(model):
-        raise ModelError(
+        raise ReplayError(
             f"the model {model.name} allowed an order during the search, but not when it was "
             f"replayed: {wrong}. `step` must depend only on the state and the action, and equal "
             "states must behave identically"
@@ -70,9 +116,7 @@ def replay(operations: Iterable[Operation], model: Model, order: Sequence[int]) 
 
 def merge(orders: Iterable[Sequence[Operation]]) -> list[int]:
     """Return one linearization of the whole history, as indices, given one for each key."""
-    return interleave(
-        (map(attrgetter("index"), order), map(attrgetter("call"), order)) for order in orders
-    )
+    return interleave((field(order, "index"), field(order, "call")) for order in orders)
 
 
 def interleave(orders: Iterable[tuple[Iterable[int], Iterable[int]]]) -> list[int]:
@@ -82,8 +126,10 @@ def interleave(orders: Iterable[tuple[Iterable[int], Iterable[int]]]) -> list[in
     between its call and its return, and never decreases along the order. Sorting by it therefore keeps
     both the order of each key and the real-time order across keys.
     """
-    timed: list[tuple[int, int]] = []
-    for indices, calls in orders:
-        timed += watched(zip(accumulate(calls, max), indices, strict=True))
-    timed.sort(key=itemgetter(0))  # stable: equal times stay in the order of their key
-    return list(watched(map(itemgetter(1), timed)))
+    merged, times = list[int](), list[int]()
+    for indices, calls in watched(orders):
+        merged += watched(indices)
+        times += accumulate(calls, max)
+    assert len(times) == len(merged)
+    # The sort is stable, so equal times stay in the order of their key.
+    return picked(merged, sorted(range(len(merged)), key=times.__getitem__))

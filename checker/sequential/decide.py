@@ -29,7 +29,7 @@ lazy from gong.checker.limits import LimitReached, check_limits, limited, watche
 lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
 lazy from gong.checker.linearizability.search import REFERENCE
 lazy from gong.checker.linearizability.search.general import OutOfBudget
-lazy from gong.checker.linearizability.search.partition import effort, partition
+lazy from gong.checker.linearizability.search.partition import effort, listed_parts
 lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
 lazy from gong.checker.model import Model
 lazy from gong.checker.sequential.chains import Chain, chains
@@ -201,7 +201,7 @@ def search_history(
             violation = failed_predecessor(issued)
             if order is Consistency.MDL and violation is not None:
                 return explain_failed_predecessor(violation, model)
-            parts = sorted(partition(operations, model).values(), key=effort)
+            parts = sorted(listed_parts(operations, model).values(), key=effort)
             search = _Searcher(issued, model, engine, explain_work)
             is_stricter_likely = (
                 is_in_time and order is Consistency.SEQUENTIAL and violation is None

@@ -128,7 +128,7 @@ def validate(case: Case) -> Case:
     case.history = well_formed(case)
     case.history, case.left_out = client_history(case.history, case.model, case.names)
     if case.is_distrusted:
-        reject_mistakes(case.operations, case.model)
+        reject_mistakes(case.history.operations, case.model)
     if case.options.assumptions and why_nothing_to_check(case.history) is None:
         reject_missing_facts(case.operations, case.options.assumptions, history=case.given)
     return case

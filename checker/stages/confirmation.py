@@ -1,6 +1,6 @@
 """The third stage of a check: shrink a violation to a core, which the verifier confirms for a user's model."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -73,7 +73,7 @@ def verified(case: Case, verdict: Verdict, unshrunk: Unshrunk | None, meter: Met
     if not isinstance(verdict, NotLinearizable):
         return verdict
     found = None if unshrunk is None else unshrunk.found.counterexample
-    return confirmation.confirmed(verdict, found, case.operations, case.model, meter)
+    return confirmation.confirmed(verdict, found, case.history.operations, case.model, meter)
 
 
 def shrink(decision: Decision, options: Options) -> Verdict:
@@ -113,11 +113,12 @@ def _with_first_core(decision: Unshrunk, options: Options) -> NotLinearizable | 
     return None
 
 
-def _scope(task: Task, found: HistoryRefuted) -> Iterator[Operation]:
-    """Create the operations lazily, so that a limit reached meanwhile only ends the shrinking."""
+def _scope(task: Task, found: HistoryRefuted) -> Iterable[Operation]:
+    """The operations are created lazily, so that a limit reached meanwhile only ends the shrinking."""
     if found.operations is not None:
-        yield from found.operations
-    elif found.scope is not None:
-        yield from operations_at(task.history, sorted(found.scope))
-    else:
-        yield from task.history.operations
+        return found.operations
+    return task.history.operations if found.scope is None else _in_scope(task, found.scope)
+
+
+def _in_scope(task: Task, scope: Sequence[int]) -> Iterator[Operation]:
+    yield from operations_at(task.history, sorted(scope))

@@ -22,13 +22,13 @@ lazy from gong.checker.input.unrecorded_calls import unrecorded_calls
 lazy from gong.checker.limits import LimitReached, limited
 lazy from gong.checker.model import Model, defines
 lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.rows import recorded_calls
 lazy from gong.checker.stages.case import Case, Decision, Options, Unshrunk
 lazy from gong.checker.stages.decision import recheck
 lazy from gong.checker.support.progress import note_violation
 lazy from gong.checker.verdict import Invalid, NotLinearizable, Verdict
 lazy from gong.findings import Finding
 lazy from gong.history import History, Operation
-lazy from gong.history.columns import OperationsView
 lazy from gong.history.python_calls import UNRECORDED
 
 
@@ -36,7 +36,7 @@ def guarding(case: Case) -> AbstractContextManager[object]:
     """Return a block that refuses a class if its results have depended on state outside its objects."""
     if not case.is_distrusted:
         return nullcontext()
-    return outside.guarding(case.model, lambda: case.operations)
+    return outside.guarding(case.model, lambda: case.history.operations)
 
 
 def reject_false_violation(case: Case, decision: Decision) -> None:
@@ -80,7 +80,7 @@ def of_class(case: Case, verdict: NotLinearizable) -> NotLinearizable:
     meter = Meter(Budget(memory_limit_mb=case.meter.budget.memory_limit_mb)).allowing(WORK_PER_S)
     with suppress(LimitReached, ModelError, VariantError), limited(meter):
         culprit = verdict.counterexample.operation
-        if found := doubt_of_class(case.operations, case.model, culprit):
+        if found := doubt_of_class(case.history.operations, case.model, culprit):
             return replace(verdict, caveat=" ".join(filter(None, (verdict.caveat, found))))
     return verdict
 
@@ -94,7 +94,7 @@ def of_recording(case: Case, verdict: Verdict) -> Verdict:
         found, guarantee = verdict.counterexample, case.options.consistency
         reject_unclear_calls(case.operations, found, case.model, guarantee)
     if case.is_distrusted:
-        if identities := identities_in(verdict, case.operations, header, case.model):
+        if identities := identities_in(verdict, case.history.operations, header, case.model):
             verdict = identities.verdict(partial(_with_model, case))
         verdict = questioned(verdict, case.history.operations, header, case.model)
     return with_forwarded(verdict, header)
@@ -113,7 +113,7 @@ def of_identities(case: Case, verdict: Verdict) -> Iterator[Finding]:
     """Yield the doubt about a pass of a class that has taken different objects for one."""
     if case.is_distrusted:
         header = case.given.header
-        identities = identities_in(verdict, case.operations, header, case.model)
+        identities = identities_in(verdict, case.history.operations, header, case.model)
         if identities and (doubt := identities.doubt(partial(_with_model, case))):
             yield doubt
 
@@ -125,14 +125,11 @@ def _with_model(case: Case, operations: list[Operation], model: Model) -> Verdic
 
 def _may_be_mapped(case: Case) -> bool:
     """Whether a recording may have fitted calls to the model's operations. A file of columns has no such calls."""
-    operations = case.history.operations
-    if isinstance(operations, OperationsView) or not any(one.pycall for one in operations):
-        return False
-    return has_usual_operations(case.model)
+    return bool(recorded_calls(case.history.operations)) and has_usual_operations(case.model)
 
 
 def may_refuse_recording(case: Case) -> bool:
     """Whether what the recorder has noticed may overrule a violation."""
     if UNRECORDED in case.given.header or _may_be_mapped(case):
         return True
-    return not is_built_in(case.model) and any(one.pycall for one in case.operations)
+    return not is_built_in(case.model) and bool(recorded_calls(case.history.operations))

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
 from time import perf_counter
@@ -23,8 +23,15 @@ lazy from gong.checker.linearizability.engine import (
     Result,
     Task,
 )
-lazy from gong.checker.linearizability.witness import interleave, replay
+lazy from gong.checker.linearizability.witness import (
+    ReplayError,
+    interleave,
+    replay,
+    replaying_later,
+)
 lazy from gong.checker.model import Model
+lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.classes.model import ClassModel
 lazy from gong.checker.stages.case import Options, Unshrunk
 lazy from gong.checker.verdict import Linearizable, Statistics, Undecided, Witness
 lazy from gong.findings import Kind
@@ -59,11 +66,22 @@ def _has_room(operations: int, budget: Budget) -> bool:
     return limit_mb is None or is_resident_below(limit_mb - needed_mb)
 
 
-def run_plan(task: Task, engines: Iterable[str]) -> Linearizable | Undecided | Unshrunk | None:
-    """Run these engines in turn until one ends the check. Return None if none does.
+def run_plan(task: Task, engines: Sequence[str]) -> Linearizable | Undecided | Unshrunk | None:
+    """Run these engines in turn until one ends the check. Return None if none does."""
+    if not is_built_in(task.model) and isinstance(task.model, ClassModel):
+        # The live search guesses which methods are reads. If the replay shows that a guess was wrong, the second
+        # attempt confirms the order of each object, and leaves that object to the searches that guess nothing.
+        with suppress(ReplayError), replaying_later():
+            return _first_decision(task, engines)
+    return _first_decision(task, engines)
 
-    The input is searched for ambiguous results at most once: before the first engine that can run for
-    long, or else after the verdict, if ambiguous results could have caused it.
+
+def _first_decision(
+    task: Task, engines: Iterable[str]
+) -> Linearizable | Undecided | Unshrunk | None:
+    """The input is searched for ambiguous results at most once.
+
+    That is before the first engine that can run for long, or else after the verdict, if they could have caused it.
     """
     is_input_checked, trace = False, _trace.get()
     for name in engines:

@@ -4,7 +4,6 @@ This concerns only objects without an `==` of their own. An object of a class th
 theirs, or a copy of theirs, and so gets no number.
 """
 
-import sys
 from collections.abc import AsyncIterator, Awaitable, Collection, Iterator
 from concurrent.futures import Future
 from enum import Enum
@@ -14,6 +13,7 @@ from typing import Any, Final
 from gong.history.nesting import DEPTH_MAX
 from gong.history.rich_values import fields_in, is_value_object
 from gong.introspection.ownership import package_of
+lazy from gong.introspection.parts import constants_of
 
 DEFERRED_RESULTS: Final = (Awaitable, Future, Iterator, AsyncIterator)
 """Types that represent a result that arrives after the method has returned."""
@@ -55,14 +55,6 @@ def objects_in(value: Any, depth: int = 0) -> Iterator[object]:  # noqa: ANN401 
             parts = [] if is_value_object(value) else list((fields_in(value) or {}).values())
         for part in parts:
             yield from objects_in(part, depth + 1)
-
-
-def constants_of(*kinds: type) -> set[int]:
-    """Return the `id` of each object that these classes or their modules have a name for, such as a sentinel."""
-    bases = [base for kind in kinds for base in kind.__mro__]
-    modules = [sys.modules.get(base.__module__) for base in bases]
-    spaces = [getattr(owner, "__dict__", {}) for owner in (*bases, *modules)]
-    return {id(value) for space in spaces for value in list(space.values())}
 
 
 class CreatedObjects:

@@ -11,7 +11,7 @@ lazy from gong.checker.limits import LimitReached, watched
 lazy from gong.checker.linearizability.facts.explanation import explain_regression, explain_stuck
 lazy from gong.checker.linearizability.facts.search import FactSearch
 lazy from gong.checker.linearizability.facts.transitions import Transitions
-lazy from gong.checker.linearizability.search.partition import partition
+lazy from gong.checker.linearizability.search.partition import listed_parts
 lazy from gong.checker.linearizability.witness import merge
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in
@@ -35,7 +35,7 @@ class FactCheck:
     def __init__(self, operations: Sequence[Operation], model: Model, facts: Assumptions) -> None:
         """The operations must be valid for the model."""
         self._operations, self._model, self.facts = operations, model, facts
-        self._parts = partition(operations, model)
+        self._parts = listed_parts(operations, model)
         self._batching = batching_shards(operations if facts.trust_stamps else (), model)
         self._open: dict[Hashable, FactSearch | None] = dict.fromkeys(self._parts)
         self._orders: list[list[Operation]] = []

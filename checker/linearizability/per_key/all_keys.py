@@ -1,7 +1,7 @@
 """The engine that checks the undecided keys one by one, and divides the time fairly among them."""
 
 from collections import Counter
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from dataclasses import replace
 
 lazy from gong.checker.explain.hard_keys import hard_key
@@ -11,11 +11,13 @@ lazy from gong.checker.linearizability.engine import HistoryAccepted, HistoryRef
 lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
 lazy from gong.checker.linearizability.per_key import parallel
 lazy from gong.checker.linearizability.per_key.one_key import Found, check_key
+lazy from gong.checker.linearizability.plan import key_engines
 lazy from gong.checker.linearizability.search.coupled_keys import CoupledKeys
 lazy from gong.checker.linearizability.search.general import OutOfBudget
 lazy from gong.checker.linearizability.search.partition import effort, partition
 lazy from gong.checker.linearizability.witness import merge
 lazy from gong.checker.model import defines
+lazy from gong.checker.rows import field, with_indices
 lazy from gong.checker.support.progress import note_key
 lazy from gong.checker.verdict import Counterexample, Statistics, Undecided
 lazy from gong.findings import Kind
@@ -35,15 +37,16 @@ class _Keys:
     def __init__(self, task: Task) -> None:
         history, left = task.history, task.progress.left
         operations = history.operations if left is None else operations_at(history, sorted(left))
-        self._operations = operations if isinstance(operations, list) else list(watched(operations))
-        self._by_index = {operation.index: operation for operation in watched(self._operations)}
+        if key_engines(task.model) or task.executor is not None:  # these take objects
+            operations = [*watched(operations)]
+        self._operations = operations
         self._task = task
         # The keys of a model with its own objects may interact, so they cannot each get a state.
         is_coupled = not (task.partitioned or defines(task.model, "partition"))
         self._model = CoupledKeys(task.model) if is_coupled else task.model
         self._parts = partition(self._operations, self._model)
         self._engines = Counter[str]()
-        self._orders: dict[Hashable, list[Operation]] = {}
+        self._orders: dict[Hashable, Sequence[Operation]] = {}
         self._undecided: dict[Hashable, OutOfBudget] = {}
         self._counterexample: Counterexample | None = None
 
@@ -57,7 +60,7 @@ class _Keys:
         if len(todo) > 1:
             todo.sort(key=lambda key: effort(self._parts[key]))
         if task.executor is not None and len(todo) > 1:
-            parts = [(key, self._parts[key]) for key in todo]
+            parts = [(key, list(self._parts[key])) for key in todo]
             executor, model = task.executor, self._model
             for judged in parallel.check_in_parallel(executor, parts, model, task.search, meter):
                 self._record(*judged)
@@ -82,7 +85,9 @@ class _Keys:
         """A violation outranks an undecided key, which outranks any number of linearizable keys."""
         statistics = Statistics(partitions=len(self._parts), engines=dict(self._engines))
         if self._counterexample is not None:
-            return HistoryRefuted(self._counterexample, statistics, operations=self._operations)
+            orders = [field(order, "index") for order in self._orders.values()]
+            found = replace(self._counterexample, other_orders=orders)
+            return HistoryRefuted(found, statistics, operations=self._operations)
         if self._undecided:
             reason = next(iter(self._undecided.values())).reason
             others = len(self._undecided) - 1
@@ -90,7 +95,9 @@ class _Keys:
                 reason += f"; {others} more of {len(self._parts)} keys are undecided too"
             hard = [
                 replace(
-                    hard_key(self._parts[key], why.stuck, is_ordered_before=why.is_ordered_before),
+                    hard_key(
+                        list(self._parts[key]), why.stuck, is_ordered_before=why.is_ordered_before
+                    ),
                     missing_declarations=why.missing_declarations,
                     suspicion=why.suspicion,
                 )
@@ -107,7 +114,7 @@ class _Keys:
     def _record(self, key: Hashable, label: str, found: Found) -> None:
         match found:
             case Accepted(order):
-                self._orders[key] = [self._by_index[index] for index in watched(order)]
+                self._orders[key] = with_indices(order, self._parts[key])
             case Refuted(counterexample, rule):
                 self._counterexample = replace(counterexample, rule=rule)
             case OutOfBudget():

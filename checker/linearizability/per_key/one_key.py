@@ -1,9 +1,11 @@
 """Check the operations of one key. This is the only loop over the Python engines of a plan."""
 
+from collections.abc import Sequence
+
 from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, invalid_operation
 from gong.checker.linearizability.search.general import OutOfBudget
 lazy from gong.checker.budget import Meter
-lazy from gong.checker.limits import LimitReached, StoppedAt, limited
+lazy from gong.checker.limits import LimitReached, StoppedAt, limited, watched
 lazy from gong.checker.linearizability import lazy_engines
 lazy from gong.checker.linearizability.plan import key_engines, plan_of
 lazy from gong.checker.linearizability.search.coupled_keys import CoupledKeys
@@ -13,7 +15,9 @@ lazy from gong.history import Operation
 Found = Accepted | Refuted | OutOfBudget
 
 
-def check_key(part: list[Operation], model: Model, search: str, meter: Meter) -> tuple[str, Found]:
+def check_key(
+    part: Sequence[Operation], model: Model, search: str, meter: Meter
+) -> tuple[str, Found]:
     """Try the model's engines and then the general search. Return the engine's label and its result.
 
     `search` is the `engine` argument of `check`: any value but "auto" skips the model's engines.
@@ -23,21 +27,22 @@ def check_key(part: list[Operation], model: Model, search: str, meter: Meter) ->
 
 
 def search_key(
-    part: list[Operation], model: Model, meter: Meter, search: str = "auto"
+    part: Sequence[Operation], model: Model, meter: Meter, search: str = "auto"
 ) -> tuple[str, Found]:
     """Run the search that the model's plan names, which accepts any history."""
     planned = plan_of(model.part if isinstance(model, CoupledKeys) else model).search
     return lazy_engines.search(planned)(part, model, meter, search)
 
 
-def try_engines(part: list[Operation], model: Model, meter: Meter) -> tuple[str, Found] | None:
+def try_engines(part: Sequence[Operation], model: Model, meter: Meter) -> tuple[str, Found] | None:
     """Return the label and result of the first engine that does not decline, or None if all decline."""
     for number, engine in enumerate(key_engines(model)):
         try:
             with limited(meter):
-                if number == 0 and invalid_operation(part, model) is not None:
+                listed = part if isinstance(part, list) else [*watched(part)]
+                if number == 0 and invalid_operation(listed, model) is not None:
                     return None
-                found = engine.decide(part, model)
+                found = engine.decide(listed, model)
         except LimitReached as why:
             return engine.name, OutOfBudget(
                 str(why), why.stuck if isinstance(why, StoppedAt) else None

@@ -88,8 +88,7 @@ def explain_briefly(problem: Problem, stuck: SearchStuck) -> Refuted:
 
 def mention(problem: Problem, number: int) -> Mention:
     """Return operation `number` together with its action and model."""
-    action = problem.table.actions[problem.classes[number]]
-    return Mention(problem.operations[number], action, problem.table.model)
+    return Mention(problem.rows[number], problem.actions[number], problem.model)
 
 
 def _uncertain(problem: Problem, event: int) -> list[Mention]:

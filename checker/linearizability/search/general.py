@@ -1,7 +1,7 @@
 """Run the general search, which accepts any model and any history that other engines decline."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import islice
@@ -17,7 +17,7 @@ lazy from gong.checker.explain.diagnosis.own_models import difference_among
 lazy from gong.checker.explain.findings import NoLinearizationPoint
 lazy from gong.checker.explain.hard_keys import Suspicion
 lazy from gong.checker.explain.wording import explanation_of, name
-lazy from gong.checker.limits import LimitReached, limited
+lazy from gong.checker.limits import LimitReached, limited, watched
 lazy from gong.checker.linearizability.search import NATIVE, REFERENCE, guided
 lazy from gong.checker.linearizability.search.causes import explain, explain_briefly, mention
 lazy from gong.checker.linearizability.search.coupled_keys import check_by_keys
@@ -48,6 +48,7 @@ lazy from gong.checker.linearizability.search.wing_gong import (
 lazy from gong.checker.models.built_in import is_built_in
 lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.source.projection import Projection
+lazy from gong.checker.rows import field, picked
 lazy from gong.checker.support.native_part import no_native_engine
 lazy from gong.checker.values import show
 
@@ -73,7 +74,7 @@ class OutOfBudget(Struct, frozen=True):
 
 
 KeySearch = Callable[
-    [list[Operation], Model, Meter, str], tuple[str, Accepted | Refuted | OutOfBudget]
+    [Sequence[Operation], Model, Meter, str], tuple[str, Accepted | Refuted | OutOfBudget]
 ]
 """`search_key`, or another function with its first four parameters."""
 
@@ -92,7 +93,7 @@ def search_plainly(
 
 
 def search_key(
-    part: list[Operation],
+    part: Sequence[Operation],
     model: Model,
     meter: Meter,
     engine: str = "auto",
@@ -111,14 +112,14 @@ def search_key(
         with limited(meter):
             by_keys = None
             if native is not None and defines(model, "partition"):
-                by_keys = check_by_keys(part, model, decide)
+                by_keys = check_by_keys([*watched(part)], model, decide)
             return by_keys or decide(part, model)
     except LimitReached as why:
         return _name(native), OutOfBudget(f"{why} before the search ended")
 
 
 def _search_key(
-    part: list[Operation],
+    part: Sequence[Operation],
     model: Model,
     *,
     meter: Meter,
@@ -136,30 +137,30 @@ def _search_key(
         found = searcher(native, problem, meter, choice)
     match found:
         case SearchAccepted(order):
-            return engine, Accepted([problem.operations[number].index for number in order])
+            return engine, Accepted(picked(field(problem.rows, "index"), order))
         case SearchStuck() as stuck:
             return engine, _explained(problem, stuck)
         case Refuted():
             return engine, found
         case SearchStopped(why, event):
-            stuck_at = problem.operations[event].index if event < problem.live_count else None
+            stuck_at = problem.rows[event].index if event < problem.live_count else None
             reason = f"{why}{_place(problem, event)}"
             missing = found.missing_declarations
             if missing is None:
-                missing = _undeclared(problem.table)
+                missing = _undeclared(problem)
             return engine, OutOfBudget(reason, stuck_at, event > 0, missing, found.suspicion)
 
 
-def _undeclared(table: TransitionTable) -> dict[str, list[str]]:
+def _undeclared(problem: Problem) -> dict[str, list[str]]:
     """Return the declarations that a user's model lacks, for when there was no time to guess which fit.
 
     A model that wrongly declares `overwrites` may get a false violation, so that needs evidence.
     """
-    model = table.model
+    model = problem.model
     if is_built_in(model) or class_model(model) is not None:
         return {}
     names = ["is_observer", "only_in", "overwrites", "grows"]
-    if not _has_seen_overwrite(table):
+    if not (problem.has_table and _has_seen_overwrite(problem.table)):
         names.remove("overwrites")
     return {name: [] for name in names if not defines(model, name)}
 
@@ -264,8 +265,8 @@ def _search_texts(
 
 def _place(problem: Problem, event: int) -> str:
     """Describe how far the search got."""
-    if event >= len(problem.operations):
+    if event >= len(problem.rows):
         return " before the search ended"  # there was nothing to place
-    key = problem.operations[event].key
+    key = problem.rows[event].key
     on_key = "" if key is None else f" on key {show(key)}"
     return f"{on_key} at the return of {name(mention(problem, event))}"

@@ -252,7 +252,7 @@ def contradicted(table: TransitionTable, said: str = "`grows` and `may_become`")
 
 def lower(problem: Problem) -> Lowered:
     """Lower the problem, including the model's declarations and the effects that they imply."""
-    arrivals = [0] * len(problem.operations)
+    arrivals = [0] * len(problem.rows)
     for event, came in enumerate(watched(problem.arrivals)):
         for operation in came:
             arrivals[operation] = event

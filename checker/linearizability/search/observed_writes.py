@@ -21,8 +21,8 @@ _UNKNOWN_MIN: Final = 100
 
 def with_observed_writes(problem: Problem) -> Problem | None:
     """Return the problem of a register with these returns, or None if that would not help."""
-    model, live = problem.table.model, problem.live_count
-    if not traits_of(model).is_register or len(problem.operations) - live < _UNKNOWN_MIN:
+    model, live = problem.model, problem.live_count
+    if not traits_of(model).is_register or len(problem.rows) - live < _UNKNOWN_MIN:
         return None
     lowered, classes, operations = lower(problem), problem.classes, list(problem.operations)
     due = {lowered.only_in[classes[n]]: operations[n].return_ for n in reversed(range(live))}

@@ -6,33 +6,41 @@ P-compositionality"). The model decides which operations share an object. By def
 operations with the same `key`, so the register model treats each key as a separate register.
 """
 
-from collections.abc import Hashable, Iterable
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Sequence
+from functools import partial
+from itertools import count
+from operator import sub
 
 lazy from gong.checker.limits import watched
-lazy from gong.checker.model import Model
-lazy from gong.history import Operation, Outcome
+lazy from gong.checker.model import Model, objects_of
+lazy from gong.checker.rows import field, possible, taken
+lazy from gong.history import Operation
 
 
-def partition(operations: Iterable[Operation], model: Model) -> dict[Hashable, list[Operation]]:
+def partition(operations: Sequence[Operation], model: Model) -> dict[Hashable, Sequence[Operation]]:
     """Group the operations by object, preserving their order and omitting failed operations."""
-    parts: dict[Hashable, list[Operation]] = {}
-    for operation in watched(operations):
-        if operation.outcome is not Outcome.FAILED:
-            parts.setdefault(model.partition(operation), []).append(operation)
-    return parts
+    operations = possible(operations)
+    parts = defaultdict[Hashable, list[int]](list)
+    for at, name in enumerate(watched(objects_of(operations, model))):
+        parts[name].append(at)
+    return {name: taken(operations, positions) for name, positions in watched(parts.items())}
 
 
-def effort(part: list[Operation]) -> int:
+def listed_parts(operations: Iterable[Operation], model: Model) -> dict[Hashable, list[Operation]]:
+    """Like `partition`, for a caller that needs all operations as objects."""
+    return {name: list(part) for name, part in partition([*watched(operations)], model).items()}
+
+
+def effort(part: Sequence[Operation]) -> int:
     """Estimate the cost of checking one object, so that the cheapest can be checked first.
 
     The estimate is the number of operations times the square of the peak concurrency. An operation
     with unknown outcome is concurrent with everything after it.
     """
-    calls = sorted(operation.call for operation in watched(part))
-    returns = sorted(o.return_ for o in watched(part) if o.return_ is not None)
-    most = returned = 0
-    for called, call in enumerate(watched(calls), 1):
-        while returned < len(returns) and returns[returned] < call:
-            returned += 1
-        most = max(most, called - returned)
+    calls = sorted(field(part, "call"))
+    returns = sorted([rank for rank in field(part, "return_") if rank is not None])
+    returned = map(partial(bisect_left, returns), watched(calls))
+    most = max(map(sub, count(1), returned), default=0)
     return len(part) * most * most

@@ -13,92 +13,108 @@ Two kinds of operation cannot affect the verdict and are omitted:
 """
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Hashable, Iterable
-from functools import partial
-from operator import itemgetter
-
-from msgspec import Struct
+from collections.abc import Hashable, Iterable, Sequence
+from functools import cached_property, partial
+from typing import Final, NoReturn
 
 lazy from gong.checker.errors import OperationError
+lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.limits import watched
 lazy from gong.checker.linearizability.search.table import TransitionTable
-lazy from gong.checker.model import UNKNOWN, Action, Model
+lazy from gong.checker.model import UNKNOWN, Action, Model, actions_of
+lazy from gong.checker.rows import field, picked, taken
 lazy from gong.checker.values import token
-lazy from gong.history import Operation, Outcome, positions
+lazy from gong.history import Operation, Outcome
+
+_JSON: Final = frozenset({type(None), bool, int, float, str, list, dict})
 
 
-class Problem(Struct, frozen=True):
-    """One object's history, ready to be searched."""
+class Problem:
+    """One object's history, ready to be searched.
 
-    operations: list[Operation]
-    """The live operations in response order, followed by the crashed ones (unknown outcome)."""
-    live_count: int
-    classes: list[int]
-    """The action number of each operation; operations of one class are interchangeable."""
-    observers: list[bool]
-    """Whether each operation is a pure observer."""
-    arrivals: list[list[int]]
-    """`arrivals[i]` lists the live operations invoked between responses i - 1 and i."""
-    crashed_before: list[int]
-    """`crashed_before[i]` is the number of crashed operations invoked before response i."""
-    table: TransitionTable
+    The live search needs only the attributes that the constructor sets. The properties are computed when
+    another search first asks for them.
+    """
+
+    def __init__(
+        self, part: Sequence[Operation], model: Model, actions: list[Action], observers: list[bool]
+    ) -> None:
+        """`actions` and `observers` have an entry for each operation of `part`."""
+        calls, returns, ok = field(part, "call"), field(part, "return_"), Outcome.OK
+        live, crashed = list[int](), list[int]()
+        for at, outcome in enumerate(watched(field(part, "outcome"))):
+            if outcome is ok and returns[at] is not None:
+                live.append(at)
+            elif not observers[at]:
+                crashed.append(at)
+        live.sort(key=returns.__getitem__)
+        crashed.sort(key=calls.__getitem__)
+        self._given = actions, observers
+        self._positions = positions = live + crashed
+        self.model: Final = model
+        self.rows: Final = taken(part, positions)
+        """The live operations in response order, followed by the crashed ones (unknown outcome)."""
+        self.live_count: Final = len(live)
+        self.actions: Final = picked(actions, positions)
+        self.observers: Final = picked(observers, positions)
+        """Whether each operation is a pure observer."""
+        responses, live_calls = picked(returns, live), picked(calls, live)
+        self.called: Final = [*map(partial(bisect_right, responses), watched(live_calls))]
+        """The first response after the call of each live operation."""
+        self.arrivals: Final = _arrivals(live_calls, self.called)
+        """`arrivals[i]` lists the live operations invoked between responses i - 1 and i."""
+        self.crashed_before: Final = [*map(partial(bisect_left, picked(calls, crashed)), responses)]
+        """`crashed_before[i]` is the number of crashed operations invoked before response i."""
+
+    @cached_property
+    def operations(self) -> list[Operation]:
+        """The `rows` as objects."""
+        return self.rows if isinstance(self.rows, list) else [*watched(self.rows)]
+
+    @cached_property
+    def classes(self) -> list[int]:
+        """The action number of each operation; operations of one class are interchangeable."""
+        return picked(self._merged[0], self._positions)
+
+    @cached_property
+    def table(self) -> TransitionTable:
+        """It has one action of each class, also of the observers that were omitted."""
+        (actions, observers), firsts = self._given, self._merged[1]
+        return TransitionTable(self.model, picked(actions, firsts), picked(observers, firsts))
+
+    @property
+    def has_table(self) -> bool:
+        """Whether a search has asked for the `table`."""
+        return "table" in vars(self)
+
+    @cached_property
+    def _merged(self) -> tuple[list[int], list[int]]:
+        """The class of each operation that was given, and the position of the first one in each class."""
+        numbers, classes, firsts = dict[Hashable, int](), list[int](), list[int]()
+        for at, name in enumerate(map(name_of, watched(self._given[0]))):
+            classes.append(number := numbers.setdefault(name, len(firsts)))
+            if number == len(firsts):
+                firsts.append(at)
+        return classes, firsts
 
 
-def prepare(part: list[Operation], model: Model) -> Problem:
-    """Number one object's operations and intern their actions.
+def prepare(part: Sequence[Operation], model: Model) -> Problem:
+    """Validate and number one object's operations.
 
     Raises:
         LimitReached: see `gong.checker.limits`.
         OperationError: an operation that the model does not know, or a malformed argument.
     """
-    classes = _Classes(model)
-    live: list[tuple[int, int, Operation, int]] = []  # sorted by the first field, the response
-    crashed: list[tuple[int, Operation, int]] = []
-    for operation in watched(part):
-        kind = classes.of(operation)
-        if operation.return_ is not None and operation.outcome is Outcome.OK:
-            live.append((operation.return_, operation.call, operation, kind))
-        elif not classes.observers[kind]:
-            crashed.append((operation.call, operation, kind))
-    live.sort(key=itemgetter(0))
-    crashed.sort(key=itemgetter(0))
-    kinds = [entry[3] for entry in live] + [entry[2] for entry in crashed]
-    arrivals, crashed_before = _between_returns(
-        [(call, return_) for return_, call, _, _ in live], [call for call, _, _ in crashed]
-    )
-    return Problem(
-        operations=[entry[2] for entry in live] + [entry[1] for entry in crashed],
-        live_count=len(live),
-        classes=kinds,
-        observers=[classes.observers[kind] for kind in kinds],
-        arrivals=arrivals,
-        crashed_before=crashed_before,
-        table=TransitionTable(model, classes.actions, classes.observers),
-    )
+    actions = _valid_actions(part, model)
+    if model.nondeterministic:
+        return Problem(part, model, actions, [False] * len(actions))
+    return Problem(part, model, actions, [*map(model.is_observer, watched(actions))])
 
 
 def restricted(problem: Problem, numbers: list[int]) -> Problem:
     """Return the problem that has only these operations. The numbers must ascend."""
-    operations = [problem.operations[number] for number in numbers]
-    live_count = bisect_left(numbers, problem.live_count)
-    arrivals, crashed_before = _between_returns(
-        [(one.call, one.return_ or 0) for one in operations[:live_count]],
-        [one.call for one in operations[live_count:]],
-    )
-    kinds: dict[int, int] = {}
-    classes = [kinds.setdefault(problem.classes[number], len(kinds)) for number in numbers]
-    table = problem.table
-    return Problem(
-        operations=operations,
-        live_count=live_count,
-        classes=classes,
-        observers=[problem.observers[number] for number in numbers],
-        arrivals=arrivals,
-        crashed_before=crashed_before,
-        table=TransitionTable(
-            table.model, [table.actions[k] for k in kinds], [table.observers[k] for k in kinds]
-        ),
-    )
+    actions, observers = picked(problem.actions, numbers), picked(problem.observers, numbers)
+    return Problem(taken(problem.rows, numbers), problem.model, actions, observers)
 
 
 def validate_against_model(operations: Iterable[Operation], model: Model) -> None:
@@ -108,58 +124,38 @@ def validate_against_model(operations: Iterable[Operation], model: Model) -> Non
         LimitReached: see `gong.checker.limits`.
         OperationError: an operation that the model does not know, or a malformed argument.
     """
-    classes = _Classes(model)
-    for operation in watched(operations):
-        if operation.outcome is not Outcome.FAILED:
-            classes.of(operation)
+    _valid_actions([o for o in watched(operations) if o.outcome is not Outcome.FAILED], model)
 
 
-def _between_returns(
-    live: list[tuple[int, int]], crashed_calls: list[int]
-) -> tuple[list[list[int]], list[int]]:
-    """Compute `arrivals` and `crashed_before` of a `Problem`. Both arguments must be sorted."""
-    returns = [return_ for _, return_ in live]
-    calls = [call for call, _ in live]
-    arrivals: list[list[int]] = [[] for _ in live]
-    for number in watched(sorted(range(len(live)), key=calls.__getitem__)):
-        if (event := bisect_right(returns, calls[number])) < len(live):
-            arrivals[event].append(number)
-    return arrivals, [*map(partial(bisect_left, crashed_calls), returns)]
+def name_of(action: Action) -> Hashable:
+    """Return a name that equal actions share."""
+    output = action.output if action.output is UNKNOWN else token(action.output)
+    return action.f, token(action.value), output, token(action.key)
 
 
-class _Classes:
-    """Assigns numbers to actions. Equal actions share a number."""
-
-    def __init__(self, model: Model) -> None:
-        self.actions: list[Action] = []
-        self.observers: list[bool] = []
-        self._model = model
-        self._numbers: dict[Hashable, int] = {}
-
-    def of(self, operation: Operation) -> int:
-        action = self._model.action(operation)
-        output = action.output if action.output is UNKNOWN else token(action.output)
-        name = (action.f, token(action.value), output, token(action.key))
-        known = self._numbers.get(name)
-        if known is not None:
-            return known
-        self._validate(operation, action)
-        self._numbers[name] = number = len(self.actions)
-        self.actions.append(action)
-        model = self._model
-        self.observers.append(not model.nondeterministic and model.is_observer(action))
-        return number
-
-    def _validate(self, operation: Operation, action: Action) -> None:
-        model = self._model
-        if model.operations and action.f not in model.operations:
-            expected = ", ".join(model.operations)
-            problem: str | None = (
-                f"the model {model.name} has no operation {action.f!r}; expected {expected}"
+def _valid_actions(part: Sequence[Operation], model: Model) -> list[Action]:
+    actions, known = actions_of(part, model), model.operations
+    for at, action in enumerate(watched(actions)):
+        if type(action.value) not in _JSON or type(action.output) not in _JSON:
+            name_of(action)  # this refuses a value that cannot be compared
+        if known and action.f not in known:
+            expected = ", ".join(known)
+            _refuse(
+                part[at],
+                f"the model {model.name} has no operation {action.f!r}; expected {expected}",
             )
-        else:
-            problem = model.problem(action)
-        if problem is not None:
-            line = operation.line
-            where = f"operation {operation.index}" if line is None else positions.place(line)
-            raise OperationError(f"{where}: {problem}")
+        if (problem := model.problem(action)) is not None:
+            _refuse(part[at], problem)
+    return actions
+
+
+def _refuse(operation: Operation, problem: str) -> NoReturn:
+    raise OperationError(f"{place_of(operation)}: {problem}")
+
+
+def _arrivals(calls: list[int], called: list[int]) -> list[list[int]]:
+    arrivals: list[list[int]] = [[] for _ in range(len(calls) + 1)]
+    for number in watched(sorted(range(len(calls)), key=calls.__getitem__)):
+        arrivals[called[number]].append(number)
+    arrivals.pop()  # no response follows these calls
+    return arrivals

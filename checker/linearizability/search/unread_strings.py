@@ -17,6 +17,7 @@ anything else. Appends are then legal in every state, and an overwrite can hide 
 
 from bisect import bisect_left
 from collections.abc import Iterable
+from copy import copy
 
 from msgspec import structs
 
@@ -67,9 +68,8 @@ def merge_unread_strings(problem: Problem) -> tuple[Problem, Lowered] | None:
         value is None or isinstance(value, str) for value in (table.model.initial, *written)
     ):
         return None
-    merged = structs.replace(
-        problem, table=_Table(table, [value for value in asked if isinstance(value, str)])
-    )
+    merged = copy(problem)
+    merged.table = _Table(table, [value for value in asked if isinstance(value, str)])
     lowered = lower(merged)
     kinds = [
         GROWTH if action.f == "append" else kind

@@ -32,13 +32,14 @@ lazy from gong.checker.linearizability.shrink.listed_steps import (
 lazy from gong.checker.linearizability.shrink.shrinker import Core, shrink
 lazy from gong.checker.linearizability.shrink.valid_prefix import ValidPrefix, valid_prefix
 lazy from gong.checker.linearizability.shrink.work import Facts, Work
-lazy from gong.checker.model import Model
+lazy from gong.checker.model import Model, on_object_of
 lazy from gong.checker.models.built_in import is_built_in
 lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.locality import has_source
+lazy from gong.checker.rows import are_rows, possible
 lazy from gong.checker.support.shrink_steps import Rule, Step
 lazy from gong.checker.verdict import Counterexample, NotLinearizable
-lazy from gong.history import History, Operation, Outcome
+lazy from gong.history import History, Operation
 lazy from gong.history.ranks import with_distinct_ranks
 
 SHRINKING_WORK_MAX: Final = 10_000_000
@@ -214,16 +215,13 @@ def _object_of(
     operations: Iterable[Operation], found: Counterexample, model: Model
 ) -> tuple[list[Operation], Model]:
     """Return the operations on the object of the violation, and the model that reads them."""
-    history = interpreted(History(operations=[*watched(operations)]), model)
-    ranked = with_distinct_ranks([*history.operations])
-    by_index = {operation.index: operation for operation in ranked}
-    model = model.reading(without_annotations(list(by_index.values()), model))
-    name = model.partition(by_index[found.operation])
-    part = [
-        operation
-        for operation in watched(by_index.values())
-        if operation.outcome is not Outcome.FAILED and model.partition(operation) == name
-    ]
+    if are_rows(operations):
+        ranked = interpreted(History(operations=operations), model).operations
+    else:
+        history = interpreted(History(operations=[*watched(operations)]), model)
+        ranked = with_distinct_ranks([*history.operations])
+    model = model.reading(without_annotations(ranked, model))
+    part = [*watched(possible(on_object_of(found.operation, ranked, model)))]
     return list(without_annotations(part, model)), model
 
 

@@ -1,7 +1,7 @@
 """Decide one object of a user's model with several searches, because each is hopeless for some models.
 
-A model whose keys are independent is `split` before any search, and the rest applies to each key.
-The live search goes first, and `nearby` looks for a violation wherever it is stuck. If neither decides, the rows of
+The live search goes first, and `nearby` looks for a violation wherever it is stuck. If neither decides, a model whose
+keys are independent is `split`, and all of this applies to each key. Otherwise the rows of
 `_ALONE` run one after another, and then those of `_IN_TURNS` take turns (`gong.checker.linearizability.search.turns`).
 
 A finder can only find an order. A violation comes from an exhaustive search, of the whole history or of a part of
@@ -15,7 +15,7 @@ single attribute the classes `Text` and `Bank`. `few_states` refutes a wrong rea
 
 from collections.abc import Callable, Sequence
 from enum import Flag, auto
-from functools import partial
+from functools import cache, partial
 from typing import Final, NamedTuple
 
 lazy from gong.checker.budget import Meter
@@ -109,10 +109,10 @@ _IN_TURNS: Final = (
 
 
 def search_key(
-    part: list[Operation], model: Model, meter: Meter, engine: str = "auto"
+    part: Sequence[Operation], model: Model, meter: Meter, engine: str = "auto"
 ) -> tuple[str, Accepted | Refuted | OutOfBudget]:
     """Search one object's history, and return the engine's label and its result."""
-    return general.search_key(part, model, meter, engine, _split_first)
+    return general.search_key(part, model, meter, engine, _live_first)
 
 
 def _form_of(model: Model) -> _Form:
@@ -121,36 +121,39 @@ def _form_of(model: Model) -> _Form:
 
 def _may_be_cut(problem: Problem, meter: Meter) -> bool:
     """Whether the source may allow checking a part of the history. An excerpt is not cut any further."""
-    return has_source(problem.table.model) and not meter.is_excerpt
-
-
-def _split_first(
-    native: NativeSearch | None, problem: Problem, meter: Meter, choice: str
-) -> Result | SearchStopped:
-    if choice == "auto" and _may_be_cut(problem, meter) and (keys := independent_keys(problem)):
-        return Split(problem, keys).run(native, meter, partial(_live_first, native, choice=choice))
-    return _live_first(native, problem, meter, choice)
+    return has_source(problem.model) and not meter.is_excerpt
 
 
 def _live_first(
-    native: NativeSearch | None, problem: Problem, meter: Meter, choice: str
+    native: NativeSearch | None,
+    problem: Problem,
+    meter: Meter,
+    choice: str,
+    *,
+    is_key: bool = False,
 ) -> Result | SearchStopped:
-    model = problem.table.model
-    is_live = choice == "auto" and suits(model)
-    nearby = Nearby(native if is_live and _may_be_cut(problem, meter) else None, problem)
-    live = LiveSearch(problem, nearby.refute)
+    is_live = choice == "auto" and suits(problem.model)
+    may_be_cut = choice == "auto" and _may_be_cut(problem, meter)
+    keys = cache(lambda: independent_keys(problem) if may_be_cut and not is_key else None)
+    nearby = Nearby(native if is_live and may_be_cut else None, problem)
+    live = LiveSearch(problem, nearby.refute, lambda: keys() is not None)
     try:
         if is_live and (early := live.run()) is not None:
             return early
         work = min(_NEARBY_WORK_MAX, _NEARBY_WORK * live.reached)
-        if (early := nearby.refute(live.reached, work)) is not None:
+        if (split := keys()) is None and (early := nearby.refute(live.reached, work)) is not None:
             return early
     except LimitReached as why:
         return SearchStopped(str(why), live.reached)
     ordered = live.reached
     del live  # this frees its copies
+    found: Result | SearchStopped
+    if split is not None:
+        of_key = partial(_live_first, native, choice=choice, is_key=True)
+        return Split(problem, split).run(native, meter, of_key)
+    _ = problem.operations  # a suspicion needs them when a limit no longer allows creating them
     if native is None:
-        found: Result | SearchStopped = search(problem, meter)
+        found = search(problem, meter)
     else:
         found = _natively(native, problem, meter, partial(_with_others, ordered, nearby))
     if isinstance(found, SearchStopped) and found.event < ordered:

@@ -31,6 +31,7 @@ lazy from gong.checker.linearizability.user_models.finders.live.search import Li
 lazy from gong.checker.linearizability.user_models.provers.nearby import Nearby
 lazy from gong.checker.linearizability.witness import interleave
 lazy from gong.checker.models.locality import Key, Locality
+lazy from gong.checker.rows import field, picked
 lazy from gong.checker.support.progress import note_reached
 lazy from gong.checker.support.shrink_steps import Rule, Step
 
@@ -46,7 +47,7 @@ _Numbers = list[int]
 
 def independent_keys(problem: Problem) -> list[_Numbers] | None:
     """Return the operations of each key, or None if the history is not worth splitting or cannot be split."""
-    if len(problem.operations) < _OPERATIONS_MIN:
+    if len(problem.rows) < _OPERATIONS_MIN:
         return None
     model, actions = problem.table.model, problem.table.actions
     kinds = list(dict.fromkeys(problem.classes))
@@ -88,11 +89,10 @@ class Split:
         try:
             if found := self._search_live(native) or self._search_left(meter, search):
                 return found
-            operations = self._problem.operations
-            calls = ((order, [operations[one].call for one in order]) for order in self._orders)
-            return SearchAccepted(interleave(calls))
+            calls = field(self._problem.rows, "call")
+            return SearchAccepted(interleave((one, picked(calls, one)) for one in self._orders))
         except LimitReached as why:
-            return SearchStopped(str(why), len(self._problem.operations))
+            return SearchStopped(str(why), len(self._problem.rows))
 
     def _search_live(self, native: NativeSearch | None) -> Refuted | None:
         refuted = None
@@ -177,7 +177,7 @@ def _within(
 
 def _on_whole_object(found: SearchStuck | Refuted, part: Problem) -> Refuted:
     """Add the step that deletes the other keys."""
-    values = Step(rule=Rule.VALUES, keep=tuple(sorted(one.index for one in part.operations)))
+    values = Step(rule=Rule.VALUES, keep=tuple(sorted(field(part.rows, "index"))))
     if isinstance(found, SearchStuck):  # its states lack the other keys, so they are not shown
         found = explain_briefly(part, SearchStuck(found.event, []))
     proof = found.counterexample

@@ -13,7 +13,7 @@ lazy from gong.checker.answers import is_number
 lazy from gong.checker.budget import Meter
 lazy from gong.checker.explain.wording.timeline import THEN
 lazy from gong.checker.limits import watched
-lazy from gong.checker.linearizability.search.partition import partition
+lazy from gong.checker.linearizability.search.partition import listed_parts
 lazy from gong.checker.linearizability.witness import merge
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.counter import Counter, SilentCounter, SumAfter, SumBefore
@@ -109,5 +109,5 @@ def _by_sum(history: History, reading: SumAfter) -> list[int]:
     completed = [
         operation for operation in watched(history.operations) if operation.outcome is Outcome.OK
     ]
-    parts = partition(completed, reading).values()
+    parts = listed_parts(completed, reading).values()
     return merge([sorted(part, key=place) for part in parts])

@@ -8,7 +8,7 @@ from typing import Final
 lazy from gong.checker.limits import watched
 lazy from gong.checker.linearizability.columnar.operations import NativeOrder, operations_at
 lazy from gong.checker.linearizability.engine import HistoryAccepted, HistoryRefuted, Task
-lazy from gong.checker.linearizability.search.partition import partition
+lazy from gong.checker.linearizability.search.partition import listed_parts
 lazy from gong.checker.linearizability.search.prepare import validate_against_model
 lazy from gong.checker.linearizability.versioned.anomalies import find_anomaly
 lazy from gong.checker.linearizability.versioned.native import order_natively
@@ -44,7 +44,7 @@ def _check(
     """Check the objects of these operations. `decided` is the number of the other objects."""
     model = task.model
     assert isinstance(model, VersionedModel)
-    parts = partition(operations, model)
+    parts = listed_parts(operations, model)
     total = decided + len(parts)
     orders = []
     for count, part in enumerate(parts.values(), start=decided + 1):

@@ -17,6 +17,9 @@ lazy from gong.history.schema.fields import plain
 lazy from gong.history.typed_values import Decoder
 lazy from gong.methods import signature_of
 
+BLOCK_METHODS: Final = ("__enter__", "__exit__")
+"""The methods that a `with` statement calls."""
+
 _IMMUTABLE: Final = frozenset({type(None), bool, int, float, str, bytes})
 
 _LOADS_OF_CONSTANT: Final = ("LOAD_CONST", "LOAD_COMMON_CONSTANT")
@@ -149,6 +152,17 @@ class Parameters:
         if self._has_rest or not by_position < len(given) <= len(self._listed):
             return given, {}
         return given[:by_position], dict(zip(self._by_name, given[by_position:], strict=False))
+
+    def direct_types(self) -> frozenset[type]:
+        """Return the types of value that `arguments` passes as no argument (None), as one, or as all (a list)."""
+        if not self._is_positional or self._name in BLOCK_METHODS:
+            return frozenset()
+        types: set[type] = set(_IMMUTABLE)
+        if self._needs_one:
+            types.remove(type(None))
+        if not self._is_single:
+            types.add(list)
+        return frozenset(types)
 
     def _are_names(self, value: dict[Value, Value]) -> bool:
         if self._has_named_rest:

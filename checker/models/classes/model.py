@@ -2,8 +2,15 @@
 
 import builtins
 import inspect
-from collections import Counter
-from collections.abc import Hashable, ItemsView, Iterable, Iterator, KeysView, ValuesView
+from collections.abc import (
+    Hashable,
+    ItemsView,
+    Iterable,
+    Iterator,
+    KeysView,
+    Sequence,
+    ValuesView,
+)
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
@@ -18,10 +25,13 @@ from gong.checker.model import (
     as_written,
     copy_with,
 )
+from gong.history import Outcome
 lazy from gong.checker.errors import CheckerError, ModelError, StepError, VariantError
 lazy from gong.checker.limits import LimitReached, check_time, spend, watched
+lazy from gong.checker.model import actions_of, objects_of
 lazy from gong.checker.models.classes.binding import Binder
 lazy from gong.checker.models.classes.calls import (
+    BLOCK_METHODS,
     Arguments,
     Bound,
     ExitParameters,
@@ -43,14 +53,15 @@ lazy from gong.checker.models.classes.results import (
     readable,
 )
 lazy from gong.checker.models.classes.snapshots import Snapshot, UncopyableError, restored, snapshot
+lazy from gong.checker.rows import by_responses, field, first_of_each, possible, taken
 lazy from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
 lazy from gong.checker.values import Value, show, token
-lazy from gong.history import Operation, Outcome
+lazy from gong.history import Operation
 lazy from gong.history.formats.structs import is_zero
 lazy from gong.history.python_calls import PythonCall
-lazy from gong.history.recording.identities import constants_of
 lazy from gong.history.rich_values import Instance, fields_in
 lazy from gong.introspection.lazy_imports import loaded
+lazy from gong.introspection.parts import constants_of
 lazy from gong.methods import is_read_only, operations_of
 
 _BUGS: Final = (
@@ -70,6 +81,10 @@ _PREDICTING_MAX: Final = 300
 
 _SCALARS: Final = frozenset({type(None), bool, int, str})
 _DATA: Final = _SCALARS | {list, tuple, dict}
+_NEVER_REQUESTS: Final = frozenset({int, list})
+
+_UNKNOWN_OUTCOME: Final = Outcome.UNKNOWN
+"""Looking up a member of an enumeration is slow for something that is done for each operation."""
 
 
 @dataclass(slots=True)
@@ -116,6 +131,8 @@ class ClassModel(Model):
         """The attributes over which a method has iterated unexpectedly. The variants share this set."""
         self._transitions: dict[Hashable, _Transition] = {}
         """The latest calls. A search asks for one call with each of the results that it has in the history."""
+        self.updates: Final[set[str]] = set()
+        """The methods that have been seen to change an object. The variants share this set."""
         self._copied: set[str] = set()
         """The methods that have passed `_reject_held_lock`."""
         sample = restored(self.initial)
@@ -123,6 +140,9 @@ class ClassModel(Model):
         self.binder: Final = Binder(kind.__module__)
         if "__exit__" in names:
             self._parameters["__exit__"] = ExitParameters(sample.__exit__, self.binder.decoder)
+        self._direct = {f: one.direct_types() for f, one in self._parameters.items()}
+        self._fitting: set[tuple[str, type, int]] = set()
+        """The methods, each with a type in `_direct` and a length, whose values are known to fit."""
         self._constants = constants_of(kind)
         self._observers = frozenset(f for f in names if is_read_only(kind, f))
         self._silent = frozenset(f for f in names if returns_nothing(getattr(kind, f)))
@@ -174,17 +194,18 @@ class ClassModel(Model):
         """Return the `dictionaries` over which a method iterates in one run of the operations."""
         start, seen = self.without_orders(tuple(self.dictionaries())).initial, list[str]()
         objects: dict[Hashable, object] = {}
-        calls = Counter[tuple[str, type]]()
-        for one in watched(sorted(operations, key=lambda one: one.return_ or one.call)):
-            if calls[family := (one.f, type(one.output))] >= _PREDICTING_MAX:
-                continue
-            if one.outcome is not Outcome.FAILED and one.f in self._parameters:
-                calls[family] += 1
-                if (part := self.partition(one)) not in objects:
-                    objects[part] = restored(start)
-                with suppress(StepError):  # this need not be a valid order
-                    self._watched_call(objects[part], self.action(one), seen)
-                    self._reject_held_lock(objects[part], one.f)
+        given = operations if isinstance(operations, Sequence) else [*watched(operations)]
+        ordered = by_responses(possible(given, self.operations))
+        families = [*zip(field(ordered, "f"), map(type, field(ordered, "output")), strict=True)]
+        tried = taken(ordered, first_of_each(families, _PREDICTING_MAX))
+        for part, action in zip(
+            objects_of(tried, self), watched(actions_of(tried, self)), strict=True
+        ):
+            if part not in objects:
+                objects[part] = restored(start)
+            with suppress(StepError):  # this need not be a valid order
+                self._watched_call(objects[part], action, seen)
+                self._reject_held_lock(objects[part], action.f)
         return list(dict.fromkeys(seen))
 
     def dictionaries(self) -> list[str]:
@@ -215,29 +236,37 @@ class ClassModel(Model):
         place = place_of_definition(method)
         return self.kind.__qualname__ if place is None or place.startswith("<") else place
 
-    def action(self, operation: Operation) -> Action:
+    def _action_from(  # noqa: PLR0917 - `map` passes them by position
+        self,
+        f: str,
+        value: Value,
+        output: Value,
+        key: Value,
+        outcome: Outcome,
+        pycall: PythonCall | None,
+    ) -> Action:
         """Leave out what recorders merely repeat: a result as the argument, or an argument as the result."""
-        f, value, key = operation.f, operation.value, operation.key
-        output = UNKNOWN if operation.outcome is Outcome.UNKNOWN else operation.output
+        recorded = output
+        if outcome is _UNKNOWN_OUTCOME:
+            output = UNKNOWN
         if (parameters := self._parameters.get(f)) is None:
             return Action(f, value, output, key)
-        call = operation.pycall
-        if call is not None and operation.outcome is Outcome.OK:
-            output = self._exact_result(call, Action(f, value, output, key))
+        if pycall is not None and outcome is Outcome.OK:
+            output = self._exact_result(pycall, Action(f, value, output, key))
         has_result = output is not None and output is not UNKNOWN
         if has_result and f in self._silent and acknowledges(output, value):
             output = None
-        if call is not None and call.arguments is not None:
-            value = self.binder.value(parameters, call.arguments, value)
+        if pycall is not None and pycall.arguments is not None:
+            value = self.binder.value(parameters, pycall.arguments, value)
         elif value is None:
             pass
-        elif parameters.is_request(value):
+        elif type(value) not in _NEVER_REQUESTS and parameters.is_request(value):
             value = parameters.unpacked(value, key)
             if f in self._silent and output is not UNKNOWN and is_zero(output):
                 output = None
             elif isinstance(output, dict):
                 output = Response(output)
-        elif parameters.are_none and (value in ([], {}) or token(value) == token(operation.output)):
+        elif parameters.are_none and (value in ([], {}) or token(value) == token(recorded)):
             value = None
         return Action(f, value, output, key)
 
@@ -259,8 +288,13 @@ class ClassModel(Model):
 
     def problem(self, action: Action) -> str | None:
         """Check the arguments, and that the method can have a result if one was recorded."""
-        f, output = action.f, action.output
+        f, output, kind = action.f, action.output, type(action.value)
+        shape = f, kind, len(action.value) if kind is list else 0
+        if shape in self._fitting and (output is None or f not in self._silent):
+            return None
         problem = self._parameters[f].problem(action.value)
+        if problem is None and kind in self._direct[f] and f not in self._async:
+            self._fitting.add(shape)
         # The arguments may not have fitted the object either.
         if problem and output == Raised("TypeError"):
             problem = None
@@ -362,10 +396,10 @@ class ClassModel(Model):
 
     def allows(self, value: object, action: Action) -> bool:
         """Call the method on this very object, which began as `created`. Return whether its result fits."""
-        result = self._call(value, action)
-        if type(result) is type(action.output) and type(result) in _SCALARS:
-            return bool(result == action.output)
-        return self.matches(result, action)
+        result, output = self._call(value, action), action.output
+        if type(result) is type(output) and type(result) in _SCALARS:
+            return result == output  # type: ignore[no-any-return]  # scalars give a bool
+        return output is UNKNOWN or self.matches(result, action)
 
     def matches(self, result: Value, action: Action) -> bool:
         """Whether what a method has returned is the action's result."""
@@ -425,14 +459,9 @@ class ClassModel(Model):
     def _performed(self, value: object, action: Action) -> Value:
         arguments, named = self._parameters[action.f].arguments(action.value)
         result = getattr(value, action.f)(*arguments, **named)
-        if action.f in ("__enter__", "__exit__"):
+        if action.f in BLOCK_METHODS:
             result = block_result(action.f, result, value)
-        if type(result) in _DATA:
-            return result
-        # Reading a view can change the object, as it does an LRU cache. A recording reads it once too.
-        if isinstance(result, KeysView | ItemsView):
-            return Elements(result)
-        return list(result) if isinstance(result, Iterator | ValuesView) else result
+        return result if type(result) in _DATA else _read_once(result)
 
     def _watched_call(self, value: object, action: Action, seen: list[str]) -> Value:
         """Add the `Unordered` dictionaries whose order the method may have seen to `seen`."""
@@ -452,8 +481,20 @@ class ClassModel(Model):
             seen += iterated
 
     def _call(self, value: object, action: Action) -> Value:
+        f, given = action.f, action.value
         try:
-            return self._performed(value, action)
+            if (kind := type(given)) not in self._direct[f]:
+                return self._performed(value, action)
+            # Most calls have only scalar arguments, which need no copy.
+            if given is None:
+                result = getattr(value, f)()
+            elif kind is not list:
+                result = getattr(value, f)(given)
+            elif _SCALARS.issuperset(map(type, given)):
+                result = getattr(value, f)(*given)
+            else:
+                return self._performed(value, action)
+            return result if type(result) in _DATA else _read_once(result)
         except LimitReached:
             raise
         except WouldWait:
@@ -521,6 +562,13 @@ class _RunningObject(Running):
     def play(self, action: Action) -> bool:
         check_time()
         return self._own.allows(self._value, action)
+
+
+def _read_once(result: Value) -> Value:
+    """Reading a view can change the object, as it does an LRU cache. A recording reads it once too."""
+    if isinstance(result, KeysView | ItemsView):
+        return Elements(result)
+    return list(result) if isinstance(result, Iterator | ValuesView) else result
 
 
 def _variant(

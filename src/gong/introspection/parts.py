@@ -3,6 +3,7 @@
 Python creates an instance's `__dict__` only on demand, which changes what `get_referents` reports.
 """
 
+import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from contextvars import ContextVar
@@ -100,3 +101,11 @@ def parts_of(value: Any) -> list[Any]:  # noqa: ANN401 - any object
     values = list(attributes.values())
     left_out = {id(attributes), id(kind)}
     return values + [one for one in referents if id(one) not in left_out]
+
+
+def constants_of(*kinds: type) -> set[int]:
+    """Return the `id` of each object that these classes or their modules have a name for, such as a sentinel."""
+    bases = [base for kind in kinds for base in kind.__mro__]
+    modules = [sys.modules.get(base.__module__) for base in bases]
+    spaces = [getattr(owner, "__dict__", {}) for owner in (*bases, *modules)]
+    return {id(value) for space in spaces for value in list(space.values())}

@@ -267,16 +267,16 @@ def test_of_columns_only_the_beginning_becomes_objects(monkeypatch: pytest.Monke
     if history.columns is None:
         pytest.skip("no native reader in this build")
     made: list[int] = []
-    real = Columns.operations
+    real = Columns.operations_at
 
-    def counted(self: Columns, begin: int, end: int) -> Iterator[Operation]:
-        made.extend(range(begin, end))
-        return real(self, begin, end)
+    def counted(self: Columns, indices: list[int]) -> Iterator[Operation]:
+        made.extend(indices)
+        return real(self, indices)
 
     def refuse(_: OperationsView) -> Iterator[Operation]:
         pytest.fail("all operations became objects")
 
-    monkeypatch.setattr(Columns, "operations", counted)
+    monkeypatch.setattr(Columns, "operations_at", counted)
     monkeypatch.setattr(OperationsView, "__iter__", refuse)
     (found,) = lint(history, REGISTER)
     assert "read returned 8 (line 3), which had not been written" in found

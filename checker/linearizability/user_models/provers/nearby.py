@@ -7,6 +7,7 @@ chooses the excerpts. Each is searched exhaustively, and the verifier repeats th
 Two results in which a rising number falls (`VERSIONS`) need no search, however many outcomes are unknown.
 """
 
+from bisect import bisect_right
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -26,8 +27,9 @@ lazy from gong.checker.linearizability.search.causes import explain_briefly
 lazy from gong.checker.linearizability.search.lowering import NativeRun, NativeSearch, lower
 lazy from gong.checker.linearizability.search.prepare import Problem, prepare
 lazy from gong.checker.linearizability.search.wing_gong import SearchStuck
-lazy from gong.checker.model import Action, Restarted, State
+lazy from gong.checker.model import Restarted, State
 lazy from gong.checker.models.locality import Locality
+lazy from gong.checker.rows import field, taken
 lazy from gong.checker.stamps import first_regression, stamp_of
 lazy from gong.checker.support.shrink_steps import Rule, Step
 lazy from gong.history import Operation, Outcome
@@ -39,8 +41,8 @@ _BEGINNINGS: Final = (0, 3, 15)
 """How many of the latest results that show the object are passed over. The calls that overlap the beginning of an
 excerpt may seem to take effect twice, and so hide a violation that follows at once."""
 
-type _Excerpt = tuple[list[Operation], State, Step, float]
-"""Operations, their initial state, the step that leaves them, and the rank by which that state had been reached."""
+type _Excerpt = tuple[list[int], State, Step, float]
+"""The numbers of operations, their initial state, the step that leaves them, and the rank by which that state had been reached."""
 
 
 class Nearby:
@@ -50,7 +52,7 @@ class Nearby:
 
     def __init__(self, native: NativeSearch | None, problem: Problem) -> None:
         """Without `native`, it finds nothing."""
-        self._native, self._problem, self._model = native, problem, problem.table.model
+        self._native, self._problem, self._model = native, problem, problem.model
         self._suspect, self._slices = -1, iter(list[Refuted | None]())
 
     def refute(self, suspect: int, work: int) -> Refuted | None:
@@ -70,8 +72,13 @@ class Nearby:
         return chain((found for _, found in self._falls), self._slices)
 
     @cached_property
-    def _actions(self) -> list[Action]:
-        return [self._problem.table.actions[kind] for kind in self._problem.classes]
+    def _calls(self) -> list[int]:
+        return field(self._problem.rows, "call")
+
+    @cached_property
+    def _ends(self) -> list[float]:
+        rows, live = self._problem.rows, self._problem.live_count
+        return field(rows[:live], "return_") + [inf] * (len(rows) - live)
 
     @cached_property
     def _locality(self) -> Locality:
@@ -83,7 +90,7 @@ class Nearby:
         if self._native is None:
             return []
         falls = []
-        live = self._problem.operations[: self._problem.live_count]
+        live = self._problem.rows[: self._problem.live_count]
         for name, values in self._locality.rising_values().items():
             pairs = zip(live, (values[kind] for kind in self._problem.classes), strict=False)
             stamped = [structs.replace(o, stamp=(name, n)) for o, n in pairs if n is not None]
@@ -101,12 +108,12 @@ class Nearby:
         return Refuted(replace(found, steps=steps, core=found.operations), "versions", None)
 
     def _searched(self, native: NativeSearch, suspect: int) -> Iterator[Refuted | None]:
-        culprit = self._problem.operations[suspect]
+        culprit = self._problem.rows[suspect]
         yield from (found for end, found in self._falls if end <= _end_of(culprit))
-        for operations, initial, step, begin in self._excerpts(suspect):
+        for numbers, initial, step, begin in self._excerpts(suspect):
             # A method may fail in a state that an excerpt allows, but that no order reaches.
             with suppress(ModelError):
-                problem = self._prepared(operations, initial, begin, _end_of(culprit))
+                problem = self._prepared(numbers, initial, begin, _end_of(culprit))
                 run = NativeRun(native, problem.table, lower(problem))
                 if (yield from run.slices()).status != "found":
                     found = explain_briefly(self._problem, SearchStuck(suspect, []))
@@ -115,31 +122,33 @@ class Nearby:
                     yield structs.replace(found, counterexample=counterexample)
 
     def _excerpts(self, suspect: int) -> Iterator[_Excerpt]:
-        operations, actions = self._problem.operations, self._actions
-        keys, kinds = self._locality.keys, self._problem.classes
+        rows, actions, calls, ends = (
+            self._problem.rows,
+            self._problem.actions,
+            self._calls,
+            self._ends,
+        )
+        keys, kinds, initial = self._locality.keys, self._problem.classes, self._model.initial
         if keys is not None and (key := keys[kinds[suspect]]) is not None:
-            few = [one for one, kind in zip(operations, kinds, strict=True) if keys[kind] == key]
-            keep = tuple(sorted(one.index for one in few))
-            yield few, self._model.initial, Step(rule=Rule.VALUES, keep=keep), -inf
-        initial = self._model.initial
+            few = [number for number, kind in enumerate(kinds) if keys[kind] == key]
+            keep = tuple(sorted(field(taken(rows, few), "index")))
+            yield few, initial, Step(rule=Rule.VALUES, keep=keep), -inf
         showing = (
-            (operations[number], state)
+            (number, state)
             for number in reversed(range(suspect if self._locality.may_show_states else 0))
-            if (operations[number].return_ or 0) < operations[suspect].call
+            if ends[number] < calls[suspect]
             and (state := self._locality.state_after(actions[number], initial)) is not None
         )
         for passed, (first, state) in enumerate(islice(showing, _BEGINNINGS[-1] + 1)):
             if passed in _BEGINNINGS:
-                later = [
-                    one for one in operations if _end_of(one) > first.call and one is not first
-                ]
-                yield later, state, Step(rule=Rule.AFTER, operation=first.index), _end_of(first)
+                overlapping = bisect_right(ends, calls[first])
+                later = [number for number in range(overlapping, len(rows)) if number != first]
+                yield later, state, Step(rule=Rule.AFTER, operation=rows[first].index), ends[first]
 
-    def _prepared(
-        self, operations: list[Operation], initial: State, begin: float, end: float
-    ) -> Problem:
+    def _prepared(self, numbers: list[int], initial: State, begin: float, end: float) -> Problem:
         """An operation that overlaps either end becomes optional, but keeps its result."""
-        kept = {one.index: one for one in watched(operations) if one.call < end}
+        called = [number for number in watched(numbers) if self._calls[number] < end]
+        kept = {one.index: one for one in watched(taken(self._problem.rows, called))}
         cut = [
             one
             if begin < one.call and _end_of(one) <= end

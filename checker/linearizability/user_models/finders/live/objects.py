@@ -30,12 +30,14 @@ class LiveObject(ABC):
     families: Sequence[Hashable]
     """The family of each operation."""
     reads: set[Hashable]
-    """The families that appear to change nothing. A wrong guess can only hide an order."""
+    """The families that appear to change nothing."""
+    checks_reads: bool
+    """Whether `observe` notices a change. Otherwise a wrong guess in `reads` can give an invalid order."""
     spacing = 1
     """The number of calls that cost about as much as one copy."""
 
     def __init__(self, problem: Problem) -> None:
-        self.actions: Final = [problem.table.actions[kind] for kind in problem.classes]
+        self.actions: Final = problem.actions
 
     @abstractmethod
     def play(self, number: int) -> bool:
@@ -53,25 +55,28 @@ class LiveObject(ABC):
     def restore(self, copy: State) -> None:
         """Return to the state of a copy."""
 
-    @abstractmethod
-    def confirms(self, order: list[int]) -> bool:
-        """Return whether an order that was found is valid without any guess."""
-
 
 def live_object(problem: Problem) -> LiveObject:
     """Return an object in the model's initial state."""
-    model = problem.table.model
+    model = problem.model
     return _Instance(problem, model) if isinstance(model, ClassModel) else _Stepped(problem)
 
 
 class _Instance(LiveObject):
+    checks_reads = False
+
     def __init__(self, problem: Problem, model: ClassModel) -> None:
         super().__init__(problem)
         self._model, self._meter = model, current_meter()
         self._value = restored(model.created)
         self.families = [action.f for action in self.actions]
         marks = dict(zip(self.families, problem.observers, strict=True))
-        self.reads = {f for f, is_marked in marks.items() if is_marked or _is_pure(model.kind, f)}
+        # Reading the source takes longer than the search of a short history.
+        self.reads = {
+            f
+            for f, is_marked in marks.items()
+            if is_marked or (f not in model.updates and _is_pure(model.kind, f))
+        }
 
     def play(self, number: int) -> bool:
         if self._meter.spend(_CALL_WORK):
@@ -90,10 +95,6 @@ class _Instance(LiveObject):
         self._meter.spend(self.spacing)
         self._value = restored(copy)
 
-    def confirms(self, order: list[int]) -> bool:
-        self.restore(self._model.created)
-        return all(map(self.play, order))
-
 
 @lru_cache(maxsize=256)
 def _is_pure(kind: type, f: str) -> bool:
@@ -101,9 +102,11 @@ def _is_pure(kind: type, f: str) -> bool:
 
 
 class _Stepped(LiveObject):
+    checks_reads = True
+
     def __init__(self, problem: Problem) -> None:
         super().__init__(problem)
-        self._model, self._declared = problem.table.model, problem.observers
+        self._model, self._declared = problem.model, problem.observers
         self._state = self._model.initial
         # An update that was refused usually changes nothing.
         self.families = [
@@ -147,7 +150,3 @@ class _Stepped(LiveObject):
 
     def restore(self, copy: State) -> None:
         (self._state,) = copy
-
-    def confirms(self, order: list[int]) -> bool:
-        del order  # `observe` has compared the states
-        return True

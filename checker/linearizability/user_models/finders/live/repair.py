@@ -16,6 +16,7 @@ from operator import attrgetter
 from typing import Final
 
 lazy from gong.checker.limits import current_meter, watched
+lazy from gong.checker.linearizability.search.prepare import name_of
 lazy from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
 lazy from gong.checker.values import scalars
 
@@ -57,11 +58,7 @@ class Repairs:
         self._goal = 0
         self.cautious_until = 0
         """Before this response, an unknown outcome is the last resort."""
-        self._called = [0] * walk.end
-        """The first response after the call of each completed operation."""
-        for event, called in enumerate(walk.problem.arrivals):
-            for number in called:
-                self._called[number] = event
+        self._called = walk.problem.called
 
     def repaired(self, work: int) -> Node | None:
         """Return a node that is further than the path, or None if this much work finds none."""
@@ -115,8 +112,8 @@ class Repairs:
 
     def _try_unknown(self, cost: float, node: Node, place: int, bits: range) -> None:
         # Of equal operations, one is enough.
-        end, classes = self._walk.end, self._walk.problem.classes
-        moves = {classes[end + bit]: end + bit for bit in bits if not node.used >> bit & 1}
+        end, names = self._walk.end, self._crashed_names
+        moves = {names[bit]: end + bit for bit in bits if not node.used >> bit & 1}
         for move in reversed(moves.values()):
             self._add(cost, self._follow, node, place, move)
 
@@ -218,11 +215,16 @@ class Repairs:
         return list(dict.fromkeys(found))
 
     @cached_property
+    def _crashed_names(self) -> list[Hashable]:
+        return [*map(name_of, watched(self._walk.object.actions[self._walk.end :]))]
+
+    @cached_property
     def _updates(self) -> dict[Hashable, list[int]]:
         """The updates that have each string or number among their arguments."""
         found = defaultdict(list)
-        for number, action in enumerate(watched(self._walk.object.actions)):
-            if not self._walk.is_read(number):
-                for value in scalars(action.value):
+        live = self._walk.object
+        for number, family in enumerate(watched(live.families)):
+            if family not in live.reads:
+                for value in scalars(live.actions[number].value):
                     found[value].append(number)
         return found

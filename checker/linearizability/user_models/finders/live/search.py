@@ -11,10 +11,11 @@ lazy from gong.checker.linearizability.search.prepare import Problem
 lazy from gong.checker.linearizability.search.wing_gong import SearchAccepted
 lazy from gong.checker.linearizability.user_models.finders.live.repair import Repairs
 lazy from gong.checker.linearizability.user_models.finders.live.walk import Node, Walk
-lazy from gong.checker.model import Model, Restarted, as_written, defines
+lazy from gong.checker.linearizability.witness import is_replayed_later, validate_order
+lazy from gong.checker.model import Model, Restarted, defines
 lazy from gong.checker.models.built_in import is_built_in
 lazy from gong.checker.models.classes.snapshots import UncopyableError
-lazy from gong.checker.models.source.projection import Projection
+lazy from gong.checker.rows import field, picked
 lazy from gong.checker.support.progress import note_reached
 
 _PATIENCE_MIN: Final = 20_000
@@ -23,9 +24,14 @@ _PATIENCE_PER_OPERATION: Final = 200
 """The work for one repair. A short history gets less, because the other searches would not take long."""
 
 _SUSPICIOUS_WORK: Final = 9_000
+_SUSPICIOUS_PER_OPERATION: Final = 2
+"""The work of a repair that raises a suspicion. Following one up takes several passes over all operations."""
 
 _REPLAYS_WORK: Final = 15
 """The further work for each response so far, because a repair may replay the order a few times."""
+
+_EASY_PER_RESPONSE: Final = 60
+"""The valid histories of `benchmarks.everyday` need less work than this on average."""
 
 _PER_RESPONSE: Final = 1_000
 """A search that needs more work than this on average is no faster than the others."""
@@ -36,17 +42,17 @@ _REWOUND: Final = 100
 _KEPT: Final = 64
 """Of the states of a `step`, the search keeps this many recent ones, and one in this many before them."""
 
-Refute = Callable[[int, int], Refuted | None]
+type Refute = Callable[[int, int], Refuted | None]
 """Tries to prove, with about this much work, that no order gets past the response with this number."""
 
 
 def suits(model: Model) -> bool:
     """Whether the live search should go first.
 
-    The native search is faster if a model declares its effects. The excerpts that shrinking checks, from other
-    initial states, mostly have no order.
+    The native search is faster if a model declares its effects, as a `Projection` does. The excerpts that
+    shrinking checks, from other initial states, mostly have no order.
     """
-    if is_built_in(model) or model.nondeterministic or isinstance(as_written(model), Projection):
+    if is_built_in(model) or model.nondeterministic:
         return False
     if isinstance(model, Restarted) and current_meter().is_excerpt:
         return False
@@ -56,8 +62,15 @@ def suits(model: Model) -> bool:
 class LiveSearch:
     """The live search of one object."""
 
-    def __init__(self, problem: Problem, refute: Refute = lambda *_: None) -> None:
-        self._problem, self._suspects = problem, _Suspects(refute)
+    def __init__(
+        self,
+        problem: Problem,
+        refute: Refute = lambda *_: None,
+        has_better_way: Callable[[], bool] = lambda: False,
+    ) -> None:
+        """Once the history has turned out not to be easy, the search gives up if `has_better_way` says so."""
+        work = _SUSPICIOUS_WORK + _SUSPICIOUS_PER_OPERATION * problem.live_count
+        self._problem, self._suspects = problem, _Suspects(refute, has_better_way, work)
         self._walk: Walk | None = None
 
     @property
@@ -74,15 +87,21 @@ class LiveSearch:
         with suppress(ModelError, UncopyableError):  # the exhaustive search reports these
             walk = self._walk = Walk(self._problem)
             order = self._complete_order(walk, until)
-            if order is not None and walk.object.confirms(order):
+            if order is not None and self._is_confirmed(walk, order):
                 return SearchAccepted(order)
         return self._suspects.refuted
+
+    def _is_confirmed(self, walk: Walk, order: list[int]) -> bool:
+        if walk.object.checks_reads or is_replayed_later():
+            return True
+        rows, model = self._problem.rows, self._problem.model
+        return validate_order(rows, model, picked(field(rows, "index"), order)) is None
 
     def _complete_order(self, walk: Walk, until: int | None) -> list[int] | None:
         order = _Order(walk, self._suspects)
         patience = min(_PATIENCE_MAX, _PATIENCE_MIN + _PATIENCE_PER_OPERATION * walk.end)
         while not order.extend(patience, until=until):
-            if self._suspects.refuted or not order.gets_further_with_caution(patience // 2):
+            if self._suspects.has_ended or not order.gets_further_with_caution(patience // 2):
                 return None
         return order.numbers() if order.reached == walk.end else None
 
@@ -90,16 +109,24 @@ class LiveSearch:
 class _Suspects:
     """Lets another search look for a violation where a repair takes long, so that the repair need not be finished."""
 
-    def __init__(self, refute: Refute) -> None:
-        self._refute = refute
+    def __init__(self, refute: Refute, has_better_way: Callable[[], bool], work: int) -> None:
+        self._refute, self._has_better_way = refute, has_better_way
         self.refuted: Refuted | None = None
-        self.work = _SUSPICIOUS_WORK
+        self.has_ended = False
+        """Whether the live search is no longer needed."""
+        self.work = work
         """A repair that takes this much work is suspicious, and the other search then gets as much."""
 
-    def is_violation(self, response: int) -> bool:
+    def ends_at(self, response: int) -> bool:
+        """Return whether a long repair at this response ends the live search."""
         self.refuted = self._refute(response, self.work)
         self.work += self.work // 2  # a hard but valid history must not pay at each repair
-        return self.refuted is not None
+        return self.ends()
+
+    def ends(self) -> bool:
+        """Return whether the live search ends, now that it has become slow."""
+        self.has_ended = self.refuted is not None or self._has_better_way()
+        return self.has_ended
 
 
 class _Order:
@@ -150,7 +177,7 @@ class _Order:
                 usual = min(work, self._suspects.work)
                 if (found := self._repairs.repaired(usual)) is None and usual < work:
                     before = meter.spent
-                    if self._suspects.is_violation(walk.reached):
+                    if self._suspects.ends_at(walk.reached):
                         return False
                     started += meter.spent - before
                     found = self._repairs.continued(work - usual)
@@ -160,6 +187,9 @@ class _Order:
             if len(path) > self._thinned + 2 * _KEPT:
                 note_reached(last.event)
                 self._thin()
+                easy = _SUSPICIOUS_WORK + _EASY_PER_RESPONSE * (last.event - first)
+                if meter.spent - started > easy and self._suspects.ends():
+                    return False
         return True
 
     def _reroute(self, last: Node) -> None:
