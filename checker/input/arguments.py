@@ -66,22 +66,23 @@ def validate_operations(operations: list[Operation]) -> None:
             f"JSON, and gong.load will read it"
         )
     for operation in watched(operations):
-        _reject_impossible(operation)
+        if problem := _contradiction(operation):
+            raise OperationError(f"operation {operation.index}: {problem}")
     if len({operation.index for operation in watched(operations)}) < len(operations):
         raise OperationError(
             "several operations have the same index; expected distinct indices 0, 1, 2, …"
         )
 
 
-def _reject_impossible(operation: Operation) -> None:
+def _contradiction(operation: Operation) -> str | None:
     outcome: object = operation.outcome
-    where = f"operation {operation.index}"
     if not isinstance(outcome, Outcome):
-        raise OperationError(f"{where}: expected a gong.Outcome, not {_shown(outcome)}")
-    if operation.return_ is not None and operation.return_ < operation.call:
-        raise OperationError(f"{where}: return {operation.return_} is before call {operation.call}")
-    if operation.return_ is None and outcome is Outcome.OK:
-        raise OperationError(f"{where}: its outcome is OK, but it has no return")
+        return f"expected a gong.Outcome, not {_shown(outcome)}"
+    if operation.return_ is None:
+        return "its outcome is OK, but it has no return" if outcome is Outcome.OK else None
+    if operation.return_ < operation.call:
+        return f"return {operation.return_} is before call {operation.call}"
+    return None
 
 
 def _shown(value: object) -> str:
