@@ -63,6 +63,11 @@ def _candidates(run: Path, old: Path) -> Iterator[Path]:
     yield from run.resolve().parents
 
 
+def with_absolute_paths(options: RunOptions) -> RunOptions:
+    """Return the options with one spelling for each of their files."""
+    return _with_paths(options, os.path.abspath)
+
+
 def _with_paths(options: RunOptions, change: Callable[[str], str]) -> RunOptions:
     """Apply `change` to each name of a file in the options."""
 
