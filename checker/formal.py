@@ -96,7 +96,7 @@ def verdict_on(case: Case) -> Verdict:
         try:
             verdict, doubt = pipeline.finish(case), None
         except OperationError as why:
-            if (advised := with_advice_on_keys(why, case.given)) is None:
+            if (advised := with_advice_on_keys(why, case.history)) is None:
                 raise
             raise advised from why
         with pipeline.questioning(verdict):
