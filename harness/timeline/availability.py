@@ -186,6 +186,7 @@ class Service:
         for (kind, found), each in product(kinds.items(), own):
             seconds = each.first_read_s if kind == "reads" else each.first_write_s
             has_no_end = each.outcome == "missing" or found.recoveries_s[each.number] is None
+            has_no_end |= self.timeline.faults[each.number].until > self.load.end
             was_met = has_no_end and found.met_requests[each.number]
             found.met_requests[each.number] = seconds is not None or was_met
             found.recoveries_s[each.number] = seconds

@@ -112,6 +112,14 @@ def test_writes_without_a_change_of_leader_are_no_failover():
     assert (failover.successor, covered.leader_changed) == (None, False)
 
 
+def test_a_failover_that_the_load_has_cut_short_has_met_its_requests():
+    """The load ends so early that the failed requests are not yet an outage."""
+    scenario = drawn(0, **DENSE | {"is_restarted_late": (True,), "symptom": ("refused",)})
+    history = run_of(scenario, crash_of(scenario), load_ends_s=DOWN_AT_S + 0.19)
+    (summary,) = fault_summaries(Figures(Timeline(history)))
+    assert (summary.recovery_s["writes"], summary.met_requests["writes"]) == (None, True)
+
+
 def test_a_recovery_ends_with_the_load():
     """The requests that were in flight at the end of the load succeed or time out much later."""
     for seed in range(20):
