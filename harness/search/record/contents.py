@@ -69,6 +69,9 @@ class RunEntry(Struct, kw_only=True):
     name: str = ""
     """The name of its directory."""
     recipe: str = ""
+    item: str = ""
+    """The item of the checklist for which it ran. Several items may have one recipe."""
+    cpu_s: float = 0.0
     details: str = ""
     operations: _Count = 0
     faults: dict[str, _Count] = {}

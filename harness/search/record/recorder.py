@@ -130,6 +130,10 @@ class Recorder:
                 outcome=result.outcome,
                 name=self._text(Path(result.run or "").name),
                 recipe="earlier failure" if is_retry else recipe_of(result.choices) or "",
+                item=self._text(self._rounds.item_of(seed))
+                if self._rounds and not is_retry
+                else "",
+                cpu_s=round(result.cpu_s, 2),
                 details=self._details(result),
                 operations=result.operations,
                 faults={self._text(name): count for name, count in result.faults.items()},

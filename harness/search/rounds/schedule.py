@@ -155,6 +155,11 @@ class Rounds:
                 assignment = replace(assignment, focus=_focus(other))
         return replace(assignment, earlier_rounds=round_.number - 1, excluded=self._excluded)
 
+    def item_of(self, seed: int | None) -> str:
+        """Return the name of the obligation that a run in progress is for, or "" if it has none."""
+        running = None if seed is None else self._running.get(seed)
+        return running[1].obligation.name if running else ""
+
     def follows_miss(self, seed: int) -> bool:
         """Return whether a run in progress is for an obligation whose last run has added nothing."""
         _, account = self._running[seed]
