@@ -26,6 +26,8 @@ _DELETE_SHARE: Final = 0.1
 """A faulty compaction may bring a deleted key back."""
 _LATEST_MAX: Final = 12
 """A crash loses the latest writes, but a compaction may damage any."""
+_CAS_BYTES_MAX: Final = 200
+"""No load expects a longer value, and a client may put it into a URL."""
 _RETRY_S: Final = 0.05
 """The first pause after a request that failed. Each further pause is twice as long."""
 
@@ -193,6 +195,33 @@ class Ledger:
                 await self.read(node, self.sample(random, _LATEST_MAX), random)
             elif others := [key for key in keys if key not in own]:
                 await self.read(node, others, random)
+
+    async def observe_by_cas(self, node: int, random: Random) -> None:
+        """Send a read, a `cas` of the value that it has found, and another read, for a few keys.
+
+        A server may consult a state for `cas` that its reads do not show. The new value differs from
+        the old one, because some stores report a change to the same value as a mismatch.
+        """
+        operations, own = self._steering.workload.operations, {*self.keys.own}
+        if "cas" not in operations or not (own or self.keys.unused):
+            return  # a workload that gives a drill no keys may not accept its values
+
+        async def observe(key: object) -> None:
+            read = await self.send(node, Request(operations[0], key))
+            if read is None or not isinstance(read.response, Ok):
+                return
+            old, number = read.response.value, next(self.keys.numbers)
+            if old is not None and len(str(old)) <= _CAS_BYTES_MAX:
+                new = number if self.keys.has_integers else value_of(number, 0)
+                await self._write(node, Request("cas", key, (old, new)))
+                await self._read_key(node, key)
+
+        # The other keys keep their values, which the next nodes have yet to show.
+        written = self.written
+        groups = [key for key in written if key in own], [key for key in written if key not in own]
+        async with trio.open_nursery() as observing:
+            for keys in filter(None, groups):
+                observing.start_soon(observe, random.choice(keys))
 
     def sample(self, random: Random, count: int) -> list[Any]:
         """Return about `count` keys: the latest that were written, the oldest, and some between."""

@@ -89,6 +89,7 @@ class Tour:
         if reader != witness:
             reader = leader or reader
         await ledger.read_keys(reader, ledger.written if keys is None else keys, random)
+        await ledger.observe_by_cas(reader, random)
         self.visited.append(leader or order[0])
         if not is_early:
             order.sort(key=lambda node: node != (leader or reader))
