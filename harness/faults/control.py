@@ -203,6 +203,11 @@ class ClusterControl(FaultRecord):
         """Return the disks of these nodes, and of the nodes that share a process with them."""
         return [self._run.disks[node] for node in self.colocated(*nodes)]
 
+    @property
+    def has_disks(self) -> bool:
+        """Whether `disks` works even if the fault does not have `Need.DISK`."""
+        return bool(self._run.disks)
+
     def clock(self, node: int) -> Clock:
         """Return the node's wall clock."""
         return self._run.clocks[self._run.host_of(node)]

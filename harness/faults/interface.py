@@ -16,6 +16,7 @@ from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.shards import ReplicaSets
 from gong.harness.faults.coverage.calls import CallCoverage
+from gong.harness.faults.coverage.causes import Causes
 from gong.harness.faults.coverage.crashes import CrashCoverage
 from gong.harness.faults.coverage.events import EventCoverage
 from gong.harness.faults.coverage.housekeeping import Survey
@@ -119,6 +120,8 @@ class FaultStats:
     expects_progress: bool = True
     """Whether drills still wait for a majority that does not serve. One stall ends that, and so does a
     clock that has jumped."""
+    causes: Causes = field(default_factory=Causes)
+    """Which steps of the storms have led to which events."""
 
     @property
     def points(self) -> tuple[PointCoverage, ...]:

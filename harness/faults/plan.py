@@ -36,7 +36,16 @@ ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
 LOSING: Final[tuple[Action, ...]] = ("lose-response", "kill-caller", "http-504", "cut-response")
 """The actions that keep a response from its caller. They lose nothing at a poll that found no work."""
 Source = Literal[
-    "log", "leader", "sent", "received", "election", "role", "file", "request", "response"
+    "log",
+    "leader",
+    "sent",
+    "received",
+    "election",
+    "role",
+    "file",
+    "request",
+    "response",
+    "message",
 ]
 
 
@@ -45,7 +54,8 @@ class Moment(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True
 
     source: Source
     """The kind of event: "log", "leader", "sent", "received", "file", "request", "response", "election"
-    for a new leader, or "role" for any change of a node's state in the protocol."""
+    for a new leader, "role" for any change of a node's state in the protocol, or "message" for one
+    that a storm has numbered."""
     point: str = ""
     """The name of the event, as `result.json` lists it. By default, any event will do."""
     pattern: str = ""

@@ -154,6 +154,12 @@ def registry_for(
 ) -> dict[str, fault.Kind]:
     """Return every kind of fault that the options can name. Raises InputError."""
     registry = selection.registry_with(with_parsed(custom, options.faults), options.faults)
+    if options.watches_files:
+        registry |= {
+            name: fault.variant(kind, needs=(*kind.needs, Need.DISK))
+            for name, kind in registry.items()
+            if fault.Placement.DRILL in kind.placement and Need.DISK not in kind.needs
+        }
     names = (*options.faults, *options.drawn_faults)
     return topology.kinds(registry, replace(options, faults=names))
 

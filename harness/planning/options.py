@@ -385,6 +385,8 @@ class RunOptions(Options):
     """How often a varied run repeats its drill. The load then ends, even before the time limit."""
     drill_writes: int | None = None
     """How many writes a varied run's drill may send in order to reach the housekeeping."""
+    watches_files: bool = False
+    """Whether the nodes of a varied run's drill have gong's disks, so that it can aim at their files."""
     writes_per_key: int | None = None
     """After about so many writes, a varied run replaces a key. By default, the workload decides."""
     read_all_share: float | None = None
@@ -517,6 +519,7 @@ class PartialOptions(TypedDict, total=False):
     fault_order: FaultOrder | None
     trials: int | None
     drill_writes: int | None
+    watches_files: bool
     writes_per_key: int | None
     read_all_share: float | None
     maintenance: tuple[str, ...]

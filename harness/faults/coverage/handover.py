@@ -6,6 +6,8 @@ It is an option of the next run, and only guides the choice of steps. A replay h
 from msgspec import Struct
 from msgspec.structs import replace
 
+from gong.harness.faults.coverage.causes import Cause
+
 
 class Focus(Struct, frozen=True, kw_only=True):
     """What the trials of a storage drill aim at before anything else."""
@@ -22,6 +24,7 @@ class Handover(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     styles: dict[str, int] = {}
     storm_kinds: tuple[str, ...] = ()
+    causes: tuple[Cause, ...] = ()
     catch_ups_s: tuple[float, ...] = ()
     turns: tuple[tuple[str, bool, int], ...] = ()
     points: dict[str, dict[str, int]] = {}

@@ -66,6 +66,7 @@ def handover_of(stats: FaultStats) -> Handover | None:
     survey = stats.survey
     handover = Handover(
         styles=dict(Counter(stats.styles)),
+        causes=stats.causes.distinct(),
         catch_ups_s=tuple(stats.catch_ups_s[-3:]),
         turns=tuple((*turn, count) for turn, count in survey.turns.items()),
         points={work: dict(counts) for work, counts in survey.points.items()},
@@ -85,6 +86,7 @@ def take_over(handover: Handover, stats: FaultStats) -> None:
     """Begin a run with what an earlier one has learned."""
     stats.styles += Counter(handover.styles).elements()
     stats.storm_kinds = handover.storm_kinds
+    stats.causes.take_over(handover.causes)
     stats.catch_ups_s += handover.catch_ups_s
     stats.survey.turns.update({(fault, when): count for fault, when, count in handover.turns})
     stats.survey.points.update({work: Counter(each) for work, each in handover.points.items()})

@@ -3,16 +3,18 @@
 Each other drill is a script for one family of bugs. A storm presumes nothing about the bug. Like the
 simulators of FoundationDB and TigerBeetle, it draws a few kinds of fault for each trial, and lets them
 mix. A step replaces the previous fault of its kind, and leaves all others in place. It comes at an
-election, after a write has been served, or a random time after the last step.
+election, after a write has been served, a random time after the last step, or at a kind of event
+that has met few faults (see `storm_aims`). Some faults are followed by steps that expose their damage.
 
 Slow links widen every race. Most trials have few requests, because each write repairs the nodes' logs.
 Others have floods and long values, which reach snapshots and limits in bytes. Before it heals the cluster,
 a trial reads each replica.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from functools import partial
 from itertools import combinations, count, permutations, product
+from math import inf
 from random import Random
 from typing import Annotated, Any, Final, Literal
 
@@ -21,19 +23,22 @@ from msgspec import Meta
 
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.partitions import Cut, alone, apart, cut_links
+from gong.harness.cluster.network.traffic import taps_of
 from gong.harness.concurrency.waiting import notify, until
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.drills.drill import Drill
+from gong.harness.faults.drills.storm_aims import AIMS, POWER_CUT, Aim, Aims
 from gong.harness.faults.drills.timing import DELAY_MIN_S, heartbeat_s
 from gong.harness.faults.drills.tour import HAND_OVER
 from gong.harness.faults.fault import Actions, Need
+from gong.harness.faults.moments.messages import Numbering
 from gong.harness.faults.moments.traffic import wait_messages
 from gong.harness.faults.plan import Moment, Seconds, Step
 from gong.harness.streams import stream
 from gong.harness.workloads.write_once import VALUE_BYTES
 
-type _Aim = Literal["leader", "former leader", "follower", "target"]
+type _Aim = Literal["leader", "former leader", "follower", "target", "event", "peer"]
 type _Count = Annotated[int, Meta(ge=0, le=1000)]
 type _Size = Annotated[int, Meta(ge=0)]
 
@@ -75,6 +80,14 @@ _SIZES: Final = ((), VALUE_BYTES, (0, 1000, 16_000, 16_000))
 """The lengths of a trial's values. Long ones reach a limit in bytes with few requests."""
 _KEYS_MAX: Final = 32
 """Each node is asked for all keys of a trial, so its further writes replace or delete values."""
+_AT_MESSAGE_SHARE: Final = 0.5
+"""The chance of aiming at a numbered message that is about to occur. The shares have not been tuned.
+Most steps stay random, because gong may not see the events that matter."""
+_AFTER_CAUSE_SHARE, _ON_DISK_SHARE = 0.12, 0.5
+"""The chance of repeating the cause of a rare event, and that in a run that sees file operations."""
+_EXPOSING_SHARE, _RESTARTING_SHARE = 0.5, 0.1
+"""The chance that the leader goes after a follower's fault, and that its followers restart after it."""
+_OTHER_STEPS: Final = ("values", "serve", "heal")
 
 
 class Storm(Drill):
@@ -96,7 +109,8 @@ class Storm(Drill):
     @property
     def actions(self) -> Actions:
         """An action for each kind of fault, one that heals a fault, and those that send requests."""
-        faults = {kind: partial(self._strike, kind) for kind in KINDS}
+        kinds = (*KINDS, POWER_CUT) if Need.DISK in self.needs else KINDS
+        faults = {kind: partial(self._strike, kind) for kind in kinds}
         requests: Actions = {
             "values": self._choose_values,
             "serve": self._serve,
@@ -107,6 +121,8 @@ class Storm(Drill):
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step]:
         """Propose each step in view of the faults that are in place."""
         allowed = _allowed(cluster, cluster.stats.storm_kinds or self.usual_kinds())
+        self._aims.allow(allowed, _OTHER_STEPS)
+        self._allowed = allowed = [kind for kind in allowed if kind != POWER_CUT]
         outages = [kind for kind in allowed if _general(kind) in _OUTAGE_WEIGHTS]
         weights = [_OUTAGE_WEIGHTS[_general(kind)] for kind in outages]
         kinds = random.choices(outages, weights) if outages else []
@@ -124,25 +140,81 @@ class Storm(Drill):
             yield _step("slow", {})
         if kinds:
             reset_share = random.choice((0.3, 1.0)) if "break" in allowed else 0.0
-            yield from self._walk(kinds, reset_share, random)
+            for step in self._walk(kinds, reset_share, random):
+                yield step
+                self._aims.note_performed(step)
+                if self._has_stalled:
+                    break
             yield from self._reading_steps(resets=random.random() < reset_share)
 
     def _walk(self, kinds: Sequence[str], reset_share: float, random: Random) -> Iterator[Step]:
-        """Propose the load and the faults. A majority that has stalled ends the walk."""
+        """Propose the load and the faults."""
         if sizes := random.choice(_SIZES):
             yield _step("values", {"sizes": [*sizes]})
         writes = random.choice(_FLOODS)
-        floods = random.sample(range(STEPS), 2) if writes else []
-        for number in range(STEPS):
+        floods = sorted(random.sample(range(STEPS), 2)) if writes else []
+        faults = 0
+        while faults < STEPS:
+            flood = _draw_flood(writes, random) if floods and floods[0] <= faults else {}
+            if flood:
+                del floods[0]
+            resets = random.random() < reset_share
+            for step in self._next_steps(kinds, flood, random, resets=resets):
+                yield step
+                faults += step.kind not in {"serve", "values"}
+        yield self._serve_step({"within_s": self._wait_s})
+
+    def _next_steps(
+        self, kinds: Sequence[str], flood: dict[str, int], random: Random, *, resets: bool
+    ) -> Iterator[Step]:
+        """Propose one fault, with the steps that lead to its moment and those that expose its damage."""
+        step = None if flood else (yield from self._aimed_steps(random))
+        if step is None:
             when = self._draw_moment(random)
-            if when.pop("serves", False) or number in floods:
-                flood = _draw_flood(writes, random) if number in floods else {}
+            if when.pop("serves", False) or flood:
                 yield self._serve_step({"within_s": self._wait_s, **flood}, **when)
                 when = {}
-            if self._has_stalled:
-                return
-            yield self._draw_step(kinds, when, random, resets=random.random() < reset_share)
-        yield self._serve_step({"within_s": self._wait_s})
+            step = self._draw_step(kinds, when, random, resets=resets)
+            yield step
+        if exposing := self._exposing_step(step, random, resets=resets):
+            yield exposing
+            yield self._serve_step({"within_s": self._wait_s})
+
+    def _aimed_steps(self, random: Random) -> Generator[Step, None, Step | None]:
+        """Sometimes propose a fault at an event, and return it."""
+        if not self._viable():
+            return None
+        if random.random() < (_ON_DISK_SHARE if self._cluster.has_disks else _AFTER_CAUSE_SHARE):
+            limits = {"slack_s": self._failover_s, "longest_s": _FLOOD_WAITS * self._wait_s}
+            return (yield from self._aims.after_cause(random, **limits))
+        expected = self._numbering.expected() if random.random() < _AT_MESSAGE_SHARE else ()
+        if step := self._aims.at_one_of(expected, self._wait_s, random):
+            yield step
+        return step
+
+    def _exposing_step(self, last: Step, random: Random, *, resets: bool) -> Step | None:
+        """Sometimes return a fault after which the nodes that the last one may have damaged decide.
+
+        What a follower has lost shows only if the leader cannot repair it. What the followers have
+        promised a leader that is cut off shows only if they forget it while that leader still serves.
+        """
+        options, nodes = last.options or {}, self._cluster.nodes
+        if len(nodes) < 3 or last.kind == "heal":
+            return None
+        if self._leader not in self._viable():
+            is_cut_off = last.kind.startswith("partition") and self._leader not in self._down
+            if is_cut_off and "kill-all" in self._allowed and random.random() < _RESTARTING_SHARE:
+                return _step("kill-all", {"spares": True, "restarts": True})
+            # A crash in a bare majority leaves no node viable.
+            if self._leader in self._down or self._viable():
+                return None
+        is_crash = last.kind == "kill" and options.get("aim") != "leader"
+        may_damage = is_crash or options.get("aim") == "event"
+        if not (may_damage and self._may_cut) or self._may_forget or self._paused:
+            return None
+        shape = "partition-one" if len(nodes) < 5 else "partition-half"
+        step = _step(shape, {"resets": resets, "restarts": True})
+        return step if random.random() < _EXPOSING_SHARE else None
 
     def _reading_steps(self, *, resets: bool) -> Iterator[Step]:
         """Propose a tour. If that is impossible, the followers may still serve reads."""
@@ -181,8 +253,9 @@ class Storm(Drill):
     ) -> Step:
         """A system that can do nothing shows no bug, so it is soon given a majority again."""
         is_broken = self._cuts or self._down or self._paused
+        waits = random.random() < 0.5  # otherwise the next step may hit a node that is starting
         if is_broken and random.random() < (0.1 if self._viable() else 0.6):
-            return _step("heal", {"resets": resets}, **when)
+            return _step("heal", {"resets": resets, "waits": waits}, **when)
         kind = random.choice(kinds)
         aims = ("leader", "leader", "leader", "former leader", "follower")
         options = {
@@ -196,6 +269,7 @@ class Storm(Drill):
             options["resets"] = resets
         elif kind.startswith("kill"):
             options["restarts"] = kind == "kill-all" or random.random() < 0.5
+            options["waits"] = waits
         return _step(kind, options | self._kill_options(kind), **when)
 
     def _kill_options(self, kind: str) -> dict[str, bool]:
@@ -211,7 +285,14 @@ class Storm(Drill):
         self._down: list[int] = []
         self._paused: list[int] = []
         self._starting: list[int] = []
+        self._starts: dict[int, trio.CancelScope] = {}
+        """The wait for the health of each node that has been started alone."""
+        self._started_by = -inf
+        """A step that waits for the starting nodes does so until this time."""
         self._replaced: list[int] = []
+        self._present: Sequence[int] | None = cluster.nodes
+        """The nodes that were viable after the last change, or None once the walk has ended."""
+        self._aims = Aims(cluster)
         self._sizes: Sequence[int] = ()
         self._has_stalled = False
         self._leader = self._former = self._reader = cluster.nodes[0]
@@ -226,12 +307,18 @@ class Storm(Drill):
                 return
             async with trio.open_nursery() as self._restarts:
                 async with trio.open_nursery() as self._requests:
+                    taps, events = taps_of(cluster.network), cluster.stats.events
+                    self._numbering = Numbering(taps, events, self._requests, self._arrives)
                     await self._set_links()
                     await super().perform_trial(cluster, random)
                     self._requests.cancel_scope.cancel()
                 await self.heal(cluster)
-                await cluster.set_links(None)  # a restart may not finish before this
+                # A node that is starting may become healthy only when it has all its peers again.
+                await cluster.set_links(None)
                 await cluster.resume()
+                self._present = None
+                if self._starting:
+                    await self._restart(waits=False)
             await self.heal_and_read(cluster, own)
 
     async def heal(self, cluster: ClusterControl) -> None:
@@ -257,10 +344,27 @@ class Storm(Drill):
 
         return [node for node in running if 2 * reach(node) > len(nodes)]
 
-    def _follow_leader(self, random: Random) -> None:
+    def _arrives(self, source: int, target: int) -> bool:
+        return (source, target) not in self._cuts and target not in (*self._down, *self._paused)
+
+    def _note_change(self) -> None:
+        """Number the messages that follow if a node has returned, or if the leader has been lost."""
+        if (before := self._present) is None:
+            return
+        self._present = viable = self._viable()
+        for node in self._cluster.nodes:
+            if node in viable and node not in before:
+                self._numbering.note_return(node, self._wait_s)
+            elif node in before and node not in viable:
+                if node == self._leader and viable:
+                    self._numbering.note_loss(node, self._wait_s)
+                else:
+                    self._numbering.note_absence(node)
+
+    def _follow_leader(self, random: Random, *, is_at_election: bool = True) -> None:
         """Note which node leads. If there are shards, any leader will do. Asking would take time."""
         cluster = self._cluster
-        if cluster.event:
+        if cluster.event and is_at_election:
             leaders = [cluster.host_of(cluster.event.node)]
             # A new leader may serve a read before it knows what has been committed.
             self._requests.start_soon(self.ledger.read_latest, leaders[0])
@@ -286,6 +390,7 @@ class Storm(Drill):
     ) -> None:
         """Give each further value one of these lengths, as far as the system allows."""
         self._sizes = sizes
+        await self._aims.look()
 
     async def _write(self, node: int, random: Random) -> bool:
         if random.random() < self._load_share:
@@ -330,12 +435,18 @@ class Storm(Drill):
         writers: _Count = 4,
         awaited: _Count | None = None,
         is_timed: bool = False,
+        waits: bool = True,
     ) -> None:
         """Wait for a write, and read from the nodes that may have missed it or an earlier one.
 
         Then send a flood of `writes`. The next step comes when the `awaited` ones have been served.
+        Unless the step `waits`, it only writes, and the next one comes at once.
         """
         self._follow_leader(random)
+        await self._aims.look()
+        if not waits:
+            self._requests.start_soon(self._only_write, within_s, writes, writers, random)
+            return
         began = trio.current_time()
         server = await self._find_server(within_s, random)
         if is_timed:
@@ -350,6 +461,18 @@ class Storm(Drill):
             self._reader = self._leader
             with trio.move_on_after(2 * self._wait_s):
                 await self.ledger.read_uncertain(server, random)
+        if writes and writers:
+            with trio.move_on_after(_FLOOD_WAITS * self._wait_s):
+                await self._start_flood(server, writes, writers, random, awaited=awaited).wait()
+
+    async def _only_write(self, within_s: float, writes: int, writers: int, random: Random) -> None:
+        if (server := await self._find_server(within_s, random)) and writes:
+            self._start_flood(server, writes, writers, random)
+
+    def _start_flood(
+        self, server: int, writes: int, writers: int, random: Random, *, awaited: int | None = None
+    ) -> trio.Event:
+        """Return an event that is set when the `awaited` writes have been served, or a writer ends."""
         numbers, is_far_enough = iter(range(1, writes + 1)), trio.Event()
 
         async def flood() -> None:
@@ -360,11 +483,9 @@ class Storm(Drill):
                     is_far_enough.set()
             is_far_enough.set()
 
-        if writes and writers:
-            for _ in range(writers):
-                self._requests.start_soon(flood)
-            with trio.move_on_after(_FLOOD_WAITS * self._wait_s):
-                await is_far_enough.wait()
+        for _ in range(writers):
+            self._requests.start_soon(flood)
+        return is_far_enough
 
     async def _hold(self, random: Random, *, may_cut: bool) -> int | None:
         """Hold a majority that has not served, if there is one, and return the node that then does.
@@ -403,7 +524,7 @@ class Storm(Drill):
         majority = self.tour.next_majority([n for n in cluster.nodes if n not in viable], random)
         if majority is None:
             return
-        self._delays_s, self._paused = {}, []
+        self._delays_s, self._paused, self._present = {}, [], None
         await self.heal(cluster)
         cluster.end_part("slow")
         await self._keep_together(majority, resets=resets)
@@ -435,19 +556,22 @@ class Storm(Drill):
         resets: bool = False,
         restarts: bool = False,
         may_forget: bool = False,
+        spares: bool = False,
+        waits: bool = True,
         is_at_election: bool = False,
     ) -> None:
-        """Send `writes`, let the leader receive a number of `messages`, and inject the fault."""
-        self._follow_leader(random)
+        """Send `writes`, let the leader receive a number of `messages`, and inject the fault.
+
+        With `restarts`, the nodes that are then down start again, and the step `waits` for their health.
+        """
+        is_aimed = aim in {"event", "peer"}
+        self._follow_leader(random, is_at_election=not is_aimed)
+        if not is_aimed:  # a look would let the moment pass
+            await self._aims.look()
         if is_at_election and not cluster.event:  # a `leads` that hangs may have missed it
             await self._find_server(self._failover_s, random)
         followers = [node for node in cluster.nodes if node != self._leader] or [self._leader]
-        node = {
-            "leader": self._leader,
-            "former leader": self._former,
-            "follower": random.choice(followers),
-            "target": (cluster.targets or cluster.nodes)[0],
-        }[aim]
+        node = self._victim(aim, random.choice(followers))
         for _ in range(writes):  # a follower may forward a write, and later send it again
             receiver = random.choice((self._leader, self._leader, *followers[:1], node))
             self._requests.start_soon(self._write, receiver, random)
@@ -455,13 +579,25 @@ class Storm(Drill):
             cut_off = [source for source, target in self._cuts if target == self._leader]
             with trio.move_on_after(self._failover_s / 2):
                 await wait_messages(cluster.network, self._leader, messages, cut_off)
+        if (is_aimed and kind == "kill") or kind == POWER_CUT:
+            is_hit = await self._crash(kind, node, random, may_forget=may_forget)
+        elif kind.startswith("kill"):
+            is_hit = await self._kill(kind, node, random, spares=spares)
+        else:
+            await self._disturb(kind, node, random, resets=resets)
+            is_hit = True
+        if may_forget:
+            self.ledger.hold.damaged.update(self._down)
+        if is_hit:
+            self._count_try(Aim(kind, "peer" if aim == "peer" else "event"), node)
+        if is_aimed:
+            await self._aims.look()
+        if restarts:
+            await self._restart(waits=waits)
+
+    async def _disturb(self, kind: str, node: int, random: Random, *, resets: bool) -> None:
+        """Inject a fault that ends no process."""
         match _general(kind):
-            case "kill" | "kill-all":
-                await self._kill(kind, node, random)
-                if may_forget:
-                    self.ledger.hold.damaged.update(self._down)
-                if restarts:
-                    await self._restart()
             case "pause":
                 await self._pause(node)
             case "slow":
@@ -471,22 +607,44 @@ class Storm(Drill):
             case "clock-jump":
                 self._move_clock(node, random)
             case shape:
-                cuts = _cuts(shape, node, cluster.nodes, random)
+                cuts = _cuts(shape, node, self._cluster.nodes, random)
                 await self._cut(kind, [node], cuts, resets=resets)
 
+    def _victim(self, aim: _Aim, follower: int) -> int:
+        """If a step has waited in vain, a follower stands in for the node of the event."""
+        cluster, event = self._cluster, self._cluster.event
+        own = cluster.host_of(event.node) if event else follower
+        peer = event and event.peer
+        return {
+            "leader": self._leader,
+            "former leader": self._former,
+            "follower": follower,
+            "target": (cluster.targets or cluster.nodes)[0],
+            "event": own,
+            "peer": peer or (follower if own == self._leader else self._leader),
+        }[aim]
+
+    def _count_try(self, aim: Aim, node: int) -> None:
+        """Add a fault to the table if it has hit the node of an event, or that node's peer."""
+        cluster, event = self._cluster, self._cluster.event
+        if event and aim in AIMS and (aim.victim == "peer" or node == cluster.host_of(event.node)):
+            cluster.stats.events.note_fault(str(aim), event.signature)
+            if event.source == "file":
+                cluster.stats.crash_points.note_fault(aim.kind, event.point)
+
     async def _heal_one(
-        self, cluster: ClusterControl, random: Random, *, resets: bool = False
+        self, cluster: ClusterControl, random: Random, *, resets: bool = False, waits: bool = True
     ) -> None:
         self._follow_leader(random)
+        await self._aims.look()
         faults = {"cuts": self._cuts, "down": self._down, "paused": self._paused}
         match random.choice([name for name, nodes in faults.items() if nodes] or ["cuts"]):
             case "cuts":
                 await self._cut("", (), [], resets=resets)
             case "down":
-                await self._restart()
+                await self._restart(waits=waits)
             case _:
-                self._paused = []
-                await cluster.resume()
+                await self._resume()
 
     async def _cut(self, kind: str, nodes: Sequence[int], cuts: list[Cut], *, resets: bool) -> None:
         """What the old cuts have held back arrives late, or with `resets` is lost with its connection."""
@@ -496,6 +654,7 @@ class Storm(Drill):
                 if link not in cuts:
                     cluster.network.break_connections(*link)
         self._cuts = cuts
+        self._note_change()
         await self._set_links()
         cluster.end_part("partition")
         if cuts:
@@ -535,43 +694,91 @@ class Storm(Drill):
             cluster.stats.expects_progress = False  # a lease may now last for an hour
             cluster.begin_part(f"clock {node}", "clock-jump", node, details={"offset_s": offset_s})
 
-    async def _pause(self, node: int) -> None:
+    async def _resume(self) -> None:
+        self._paused = []
+        self._note_change()
         await self._cluster.resume()
-        self._paused = [] if self._restarts.child_tasks else self._cluster.running(node)
+
+    async def _pause(self, node: int) -> None:
+        await self._resume()
+        await self._wait_for_starts()
+        self._paused = [] if self._starting else self._cluster.running(node)
+        self._note_change()
         await self._cluster.pause(*self._paused)
 
-    async def _kill(self, kind: str, node: int, random: Random) -> None:
-        """`kill-all` may spare the node, whose voters and followers then know only what they stored."""
+    async def _kill(self, kind: str, node: int, random: Random, *, spares: bool) -> bool:
+        """Replace the last kill, and return whether that was possible.
+
+        `kill-all` may spare the node, whose voters and followers then know only what they stored.
+        """
         cluster, victims = self._cluster, [node]
         if kind == "kill-all":
-            spared = random.choice((None, node, node))
+            spared = node if spares else random.choice((None, node, node))
             victims = [each for each in cluster.nodes if each != spared]
         await self._restart()
-        if self._restarts.child_tasks:
-            return  # a node that is starting must not be killed
+        if self._starting:
+            return False
         if self._paused and self._paused[0] in victims:
-            self._paused = []
-            await cluster.resume()
+            await self._resume()
         self._down = victims
+        self._note_change()
         await cluster.kill(*cluster.colocated(*victims))
+        return True
 
-    async def _restart(self) -> None:
+    async def _crash(self, kind: str, node: int, random: Random, *, may_forget: bool) -> bool:
+        """Crash a node at once, even while it starts, and return whether that was possible.
+
+        Other nodes stay down. A system that `may_forget` must therefore have all of them.
+        """
+        cluster, replicas = self._cluster, self._cluster.colocated(node)
+        is_launched = len(cluster.running(*replicas)) == len(replicas)
+        is_shared_start = node in self._starting and node not in self._starts
+        is_risky = may_forget and bool(self._down or {*self._starting} - {*replicas})
+        if not is_launched or is_shared_start or is_risky or node in self._paused:
+            return False
+        if start := self._starts.pop(node, None):
+            start.cancel()
+            self._starting = [each for each in self._starting if each not in replicas]
+        self._down = [*self._down, node]
+        self._note_change()
+        if kind != POWER_CUT:
+            await cluster.kill(*replicas)
+            return True
+        self.ledger.hold.damaged.add(node)
+        cluster.begin_part("power", POWER_CUT, node)
+        await cluster.cut_power(*replicas)
+        for disk in cluster.disks(node):
+            await disk.cut_power(random.choice((None, random.randrange(1 << 30))))
+        cluster.end_part("power")
+        return True
+
+    async def _restart(self, *, waits: bool = True) -> None:
         """Start the nodes that are down. They may become healthy only after the other faults."""
-        cluster, is_healthy = self._cluster, trio.Event()
-        down, self._down = cluster.colocated(*self._down), []
+        cluster, hosts, scope = self._cluster, self._down, trio.CancelScope()
+        down, self._down = cluster.colocated(*hosts), []
 
         async def start() -> None:
             grace_s = 2 * STEPS * self._wait_s + self.ledger.hold.longest_s
-            await cluster.start(*down, grace_s=grace_s)
-            self._starting = [node for node in self._starting if node not in down]
-            is_healthy.set()
-            notify()
+            with scope:
+                await cluster.start(*down, grace_s=grace_s)
+            if not scope.cancel_called:  # a crash has ended the start
+                self._starts.pop(hosts[0], None)
+                self._starting = [node for node in self._starting if node not in down]
+                notify()
 
         if down:
+            if len(hosts) == 1:
+                self._starts[hosts[0]] = scope
             self._starting += down
+            self._started_by = trio.current_time() + self._failover_s
+            self._note_change()
             self._restarts.start_soon(start)
-            with trio.move_on_after(self._failover_s):
-                await is_healthy.wait()
+        if waits:
+            await self._wait_for_starts()
+
+    async def _wait_for_starts(self) -> None:
+        with trio.move_on_at(self._started_by):
+            await until(lambda: not self._starting)
 
 
 def _step(kind: str, options: dict[str, Any], **fields: Any) -> Step:  # noqa: ANN401

@@ -109,7 +109,8 @@ class Executor:
                     await self._act(step, watch)
             if trio.current_time() >= cluster.deadline:
                 break
-        late = [s.at for s in (self._stored or ())[len(self._recorded) :] if s.at and s.at.point]
+        rest = (self._stored or ())[len(self._recorded) :]
+        late = [s.at for s in rest if s.at and s.at.point and not s.at.is_optional]
         cluster.stats.note_missed(self._name, late, is_late=True)
         if self._undo_at < inf:
             await trio.sleep_until(self._undo_at)

@@ -1,9 +1,9 @@
 """`cluster.events`, with which a fault looks at events by itself."""
 
-from collections.abc import Callable, Collection
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager
 from math import inf
-from typing import Final
 
 from gong.harness.cluster.leadership import wait_leaders
 from gong.harness.cluster.network.traffic import Held, traffic_of
@@ -11,10 +11,8 @@ from gong.harness.faults.interface import Target
 from gong.harness.faults.moments.files import learn_crash_points
 from gong.harness.faults.moments.logs import new_lines
 from gong.harness.faults.moments.sources import watching
-from gong.harness.faults.moments.watch import LEADER, LOG, RECEIVED, SENT, Event
+from gong.harness.faults.moments.watch import FILE, LEADER, LOG, RECEIVED, SENT, Event
 from gong.harness.faults.plan import Moment, Source
-
-_SIGNATURES_MAX: Final = 500
 
 
 class Events:
@@ -57,15 +55,22 @@ class Events:
         traffic = traffic_of(self._cluster.network)
         return traffic.responses.most_common(1)[0][0] if traffic and traffic.responses else None
 
-    def learn(self) -> None:
-        """Add the events since the last call to the run's statistics."""
+    def learn(self) -> Counter[str]:
+        """Add the log lines and typed messages since the last call to the statistics, and return them."""
         coverage = self._target.fault_stats.events
-        for event in new_lines(self._target, coverage.log_offsets):
-            signature = event.signature
-            if signature in coverage.seen or len(coverage.seen) < _SIGNATURES_MAX:
-                coverage.seen[signature] += 1
+        new = Counter(event.signature for event in new_lines(self._target, coverage.log_offsets))
         if any(map(self._cluster.leads, self._cluster.nodes)):
             coverage.seen[LEADER] = 1
         if traffic := traffic_of(self._cluster.network):
-            for kind, count in traffic.sent.items():
-                coverage.seen[f"{SENT}:{kind}"] = count
+            new += self._increase(SENT, traffic.sent)
+        return coverage.add(new)
+
+    async def learn_files(self) -> Counter[str]:
+        """Do the same for the file operations on gong's disks."""
+        await self.learn_crash_points()
+        stats = self._target.fault_stats
+        return stats.events.add(self._increase(FILE, stats.crash_points.seen))
+
+    def _increase(self, source: Source, totals: Mapping[str, int]) -> Counter[str]:
+        counts = Counter({f"{source}:{point}": total for point, total in totals.items()})
+        return counts - self._target.fault_stats.events.seen

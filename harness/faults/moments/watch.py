@@ -21,6 +21,9 @@ LEADER: Final = "leader"
 SENT: Final = "sent"
 RECEIVED: Final = "received"
 FILE: Final = "file"
+MESSAGE: Final = "message"
+RETURNING: Final = "a returning node"
+"""How the text of a numbered message refers to its node."""
 
 _SIGNATURE_WORDS: Final = 20
 _SHOWN: Final = 200
@@ -39,11 +42,13 @@ class Event:
     source: Source
     node: int
     text: str = ""
-    """The log line, the type of the message, the crash point or the call."""
+    """The log line, the type or the position of the message, the crash point or the call."""
     stop: Stop | None = None
     """At a call, the request and its connection."""
     unmasked: str = field(default="", repr=False)
     """A log line with its secrets. Patterns are searched in it, and it is never stored."""
+    peer: int | None = None
+    """At a numbered message, the node at its other end."""
 
     @property
     def point(self) -> str:
@@ -73,6 +78,8 @@ class Event:
         text = self.text if len(self.text) <= _SHOWN else f"{self.text[:_SHOWN]}…"
         if self.source == FILE:
             return text
+        if self.source == MESSAGE:
+            return f"at message {text.replace(RETURNING, f'{name} after its return')}"
         if self.stop:
             return f"at the {self.source} of the call {text}"
         phrases = {LOG: f'logged "{text}"', LEADER: "became the leader"}

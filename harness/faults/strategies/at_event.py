@@ -50,7 +50,9 @@ class AtEvent(Strategy):
         """Perform the steps, and note the events that have been seen and tried."""
         cluster.events.learn()
         events = await cluster.perform(self.propose(cluster, random))
-        cluster.stats.events.tried.update(event.signature for event in events)
+        cluster.stats.events.offer(self.variant_of, LOG, SENT, LEADER)
+        for event in events:
+            cluster.stats.events.note_fault(self.variant_of, event.signature)
         cluster.count_effect(len(events))
         cluster.events.learn()
 
@@ -121,7 +123,7 @@ class Hold(Strategy):
             await super().inject(cluster, random)
         cluster.count_effect(len(self._held.deliveries))
         if self._held.deliveries:
-            cluster.stats.events.tried[f"{SENT}:{self._held.type}"] += 1
+            cluster.stats.events.note_fault(self.name, f"{SENT}:{self._held.type}")
 
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step]:
         """Choose a type, and isolate leaders while it is held back."""

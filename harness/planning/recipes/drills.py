@@ -16,6 +16,7 @@ from gong.harness.faults.drills.catching_up import WRITES
 from gong.harness.faults.drills.hold import USUAL_HOLD_S
 from gong.harness.faults.drills.quorums import RESETS, STEPS
 from gong.harness.faults.drills.storage import GROUPS, SoleWitness
+from gong.harness.faults.drills.storm_aims import POWER_CUT
 from gong.harness.faults.drills.work import BATCH, BULK_WRITES
 from gong.harness.faults.fault import Kind
 from gong.harness.planning.episodes.plans import FAILOVER_S
@@ -46,6 +47,8 @@ _WITH_SURVEY_MIN: Final = 6
 """The first of these trials is the survey, which injects nothing. With fewer, it would not pay off."""
 _NEW_SURVEY_SHARE: Final = 1 / 3
 """The share of the runs that give up a survey in order to try other settings."""
+_DISK_TURNS: Final = 3
+"""Only the last of so many storms has gong's disks, which make a run cost about 1.7 times as much."""
 _before_trials: Final = partial(Profile, rate=(30, 50), length_s=10, clients=(4,), maintenance=0)
 """The load before the first trial. A drill calls the maintenance by itself."""
 
@@ -147,8 +150,20 @@ def storms(faults: Sequence[str], situation: Situation) -> PartialOptions:
     keys, length_s = 4 * storm.STEPS * trials, 6 * _TRIAL_S * trials + USUAL_HOLD_S
     drawn = _sized(drawn, situation, trials, length_s=length_s, keys=keys)
     kinds = _kinds_of_storms(situation)
+    if situation.turn % _DISK_TURNS == _DISK_TURNS - 1 and _may_watch_files(situation):
+        drawn["watches_files"] = True
+        if situation.allows("power-cut", "power-cut-all"):  # a storm may hit each node in turn
+            kinds += (POWER_CUT,)
     drawn["handover"] = replace(drawn["handover"] or Handover(), storm_kinds=kinds)
     return drawn
+
+
+def _may_watch_files(situation: Situation) -> bool:
+    """Require that the test allows kills at crash points, or names the storm and does not exclude them."""
+    points = situation.registry["crash-points"]
+    if situation.registry["storm"] not in situation.named or situation.options.mixes_faults:
+        return situation.allows(points.name)
+    return bool(situation.available([points]))
 
 
 def of_snapshots(situation: Situation) -> list[str] | None:

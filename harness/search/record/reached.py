@@ -19,7 +19,7 @@ def points_of(result: RunResult) -> Iterator[tuple[Subject, str, dict[str, int]]
         name = f"{call['caller']} → {call['callee']}: {call['request']}"
         yield "calls", name, dict.fromkeys(call["untried"], 0) | call["tried"]
     for event in result.events["events"] if result.events else ():
-        yield "events", event["event"], {ANY: event["tried"]}
+        yield "events", event["event"], event.get("actions") or {ANY: event["tried"]}
     injected = {
         f"{FAULT}: {name}": name not in result.faults_without_effect for name in result.faults
     }

@@ -3,6 +3,8 @@
 import pytest
 
 from benchmarks.scoreboard import adapter
+from gong.harness.cluster.disk import mount
+from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.plan import PlannedFault, Step
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
@@ -51,3 +53,14 @@ def test_a_failure_names_the_faults_that_overlapped_and_shrinks_to_one(tmp_path)
     limits = {"budget": Budget(), "attempts": 1, "measure": 1, "jobs": 1}
     shrunk = shrink(finished.path, out=tmp_path / "shrunk", show_progress=print, **limits)
     assert [part.split()[0] for part in shrunk["parts"]] == ["partition-one"]
+
+
+def test_faults_at_events_are_counted_and_repeat_in_a_replay(tmp_path):
+    if problem := mount.why_not(tmp_path):
+        is_missing(problem)
+    handover = Handover(storm_kinds=("kill", "kill-all", "break", "partition-one", "power-cut"))
+    finished = run(tmp_path, "raft", trials=2, watches_files=True, handover=handover)
+    finished.assert_passed()
+    tried = [each["event"] for each in finished.result["events"]["events"] if each["tried"]]
+    assert {"message", "file"} <= {event.partition(":")[0] for event in tried}
+    assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"

@@ -1,5 +1,8 @@
 """The steps of `storm`, in a fake cluster that serves whenever its leader has a majority."""
 
+from itertools import pairwise
+from pathlib import Path
+from tempfile import mkdtemp
 from types import SimpleNamespace
 
 import pytest
@@ -9,7 +12,7 @@ from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.shards import ReplicaSets
 from gong.harness.faults.drills.ledger import Ledger
 from gong.harness.faults.interface import ProgressLimits
-from gong.harness.faults.plan import Step
+from gong.harness.faults.plan import Moment, Step
 from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.faults.selection import registry_with
 from gong.harness.timeline.faults import separate_faults
@@ -37,7 +40,7 @@ class Replicas(Cluster):
         self._directory, self.nodes, self.network = directory, range(1, size + 1), Breakable()
         self.leader, self.paused, self.is_stuck = 1, set(), False
         self.up_to_date, self.served, self.needs_all = self.nodes, [], False
-        self.claimant = None
+        self.claimant, self.health_s = None, 0
         self.pause, self.resume = self.paused.add, self.paused.discard
 
     def log_of(self, node):
@@ -71,6 +74,32 @@ class Replicas(Cluster):
         self.served.append((node, request))
         return True
 
+    async def start(self, *nodes, grace_s=0):
+        self.down -= {*nodes}
+        await trio.sleep(self.health_s if nodes else 0)
+        with trio.fail_after(100):
+            while nodes and self.health_s and self.down:  # noqa: ASYNC110 - it needs all peers
+                await trio.sleep(1)
+
+    async def talk(self):
+        """Exchange heartbeats, and log when a node is sent the many writes that it has missed."""
+        missed = dict.fromkeys(self.nodes, 0)
+        while True:
+            served = len(self.served)
+            await trio.sleep(self._failover_s / 10)
+            writes = sum(request.f != "get" for _, request in self.served[served:])
+            for node in self.nodes:
+                if node not in self.peers_of(self.leader):
+                    missed[node] += writes
+                elif node != self.leader:
+                    for tap in [*self.network.taps]:
+                        tap(self.leader, node, "")
+                        tap(node, self.leader, "")
+                    if missed[node] >= 5:
+                        with self.log_of(node).open("a") as log:
+                            log.write(f"receiving a snapshot of {missed[node]} entries\n")
+                    missed[node] = 0
+
     async def elect(self):
         while True:
             await trio.sleep(self._failover_s / 20)
@@ -81,15 +110,20 @@ class Replicas(Cluster):
 
 @pytest.fixture
 def storm(tmp_path, monkeypatch):
-    async def perform(*left_out, size=3, failover_s=1.0, plan=None, shards=None, **flaws):
-        cluster = Replicas(tmp_path, size, failover_s)
+    async def perform(
+        *left_out, size=3, failover_s=1.0, plan=None, shards=None, talks=False, cas=False, **flaws
+    ):
+        cluster = Replicas(Path(mkdtemp(dir=tmp_path)), size, failover_s)
         vars(cluster).update(flaws)
+        if talks:
+            cluster.network.taps = []
 
         async def send(_ledger, node, request=None, *, is_read=False):
             await trio.sleep(0.01)
             request = request or Request("get" if is_read else "put", "load")
-            response = Ok if cluster.serve(node, request) else Fail
-            return Answered(request, response(process=0, f=request.f))
+            if cluster.serve(node, request):
+                return Answered(request, Ok(process=0, f=request.f, value="seen"))
+            return Answered(request, Fail(process=0, f=request.f))
 
         monkeypatch.setattr(Ledger, "send", send)
         trials = plan or [fault("storm", seed, 0.1, seed=seed) for seed in range(6)]
@@ -97,14 +131,18 @@ def storm(tmp_path, monkeypatch):
         run = Run(cluster, *trials, kinds=registry_with((), left_out), progress_limits=limits)
         run.cluster, run.stats.replica_sets = cluster, ReplicaSets(shards or {})
         steering, keys = run.gate.steering, [f"k{number}" for number in range(1000)]
-        steering.workload = Workload(Request("get"), model="kv", operations=("get", "put"))
+        operations = ("get", "put", "cas") if cas else ("get", "put")
+        steering.workload = Workload(Request("get"), model="kv", operations=operations)
         steering.is_playing, steering.keys = True, DrillKeys(unused=keys, value_bytes_max=10_000)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(cluster.elect)
+            if talks:
+                nursery.start_soon(cluster.talk)
             await run.schedule.run(trio.current_time() + 100_000)
             nursery.cancel_scope.cancel()
         assert (cluster.network.cuts, cluster.network.slowed) == (set(), {})
         assert cluster.down == cluster.paused == set()
+        assert not (talks and cluster.network.taps)
         return run
 
     return perform
@@ -131,7 +169,7 @@ async def test_a_kill_overlaps_a_partition_that_outlasts_it(autojump_clock, stor
 
 
 async def test_exclusions_leave_only_the_other_kinds(autojump_clock, storm):
-    run = await storm("-partition", "-kill", "-kill-all", "-slow", "-break")
+    run = await storm("-partition", "-kill", "-kill-all", "-slow", "-break", talks=True)
     kinds = {step.kind for trial in run.stored for step in trial.steps}
     assert kinds == {"kill-leader", "pause", "serve", "heal", "values", "read"}
     assert not any(part.cut for part in parts_of(run))
@@ -223,3 +261,113 @@ async def test_any_step_works_without_the_others(autojump_clock, storm):
     for step in trial.steps:
         run = await storm(plan=[fault("storm", 0, 0.1, steps=(step,))])
         assert run.stored[0].steps == (step,)
+
+
+def steps_of(run):
+    return [step for trial in run.stored for step in trial.steps]
+
+
+def moments_of(run):
+    return [(part.name, part.nodes, part.event) for part in parts_of(run) if part.event]
+
+
+async def test_faults_spread_over_the_numbered_messages_and_a_replay_hits_the_same(
+    autojump_clock, storm
+):
+    run = await storm(talks=True)
+    met = [cell for cell in run.stats.events.met.elements() if cell[1].startswith("message:")]
+    assert len({*met}) > 6
+    assert {name for name, _ in met} == {
+        "kill",
+        "break",
+        "kill of the peer",
+        "partition of the peer",
+    }
+    replay = await storm(talks=True, plan=run.stored)
+    at_messages = [each for each in moments_of(run) if each[2].startswith("at message")]
+    assert at_messages[:3] == [each for each in moments_of(replay) if each in at_messages][:3]
+
+
+async def test_a_later_trial_repeats_the_cause_of_a_rare_log_line(autojump_clock, storm):
+    plan = [fault("storm", seed, 0.1, seed=seed) for seed in range(12)]
+    run = await storm(talks=True, plan=plan)
+    assert run.stats.events.tried["log:receiving snapshot of entries"] > 0
+    [cause] = run.stats.causes.distinct()
+    assert [*cause.events] == ["log:receiving snapshot of entries"]
+
+
+def at_message(kind, point, **options):
+    at = Moment("message", point=point, within_s=3, is_optional=True)
+    return Step(kind=kind, at=at, options=options, seed=1, stays=True)
+
+
+RESTART = Step(
+    kind="kill", target=3, options={"aim": "target", "restarts": True, "waits": False}, stays=True
+)
+
+
+@pytest.mark.parametrize(("aim", "victim"), [("event", "n3"), ("peer", "n1")])
+async def test_a_crash_hits_the_catch_up_of_a_node_that_is_not_yet_healthy(
+    autojump_clock, storm, aim, victim
+):
+    steps = (RESTART, at_message("kill", "2 to a returning node", aim=aim))
+    run = await storm(talks=True, health_s=5, plan=[fault("storm", 0, 0.1, steps=steps)])
+    assert moments_of(run) == [("kill", (victim,), "at message 2 to n3 after its return")]
+    assert all(part.end < float("inf") for part in parts_of(run))
+
+
+async def test_a_system_that_may_forget_never_loses_a_second_node(autojump_clock, storm):
+    steps = (RESTART, at_message("kill", "2 to a returning node", aim="peer", may_forget=True))
+    run = await storm(talks=True, health_s=5, plan=[fault("storm", 0, 0.1, steps=steps)])
+    assert [part.nodes for part in parts_of(run)] == [("n3",)]
+    assert not run.stats.events.tried
+
+
+async def test_a_step_whose_event_does_not_occur_injects_its_fault_but_counts_no_try(
+    autojump_clock, storm
+):
+    steps = (at_message("break", "2 to a returning node", aim="event"),)
+    run = await storm(talks=True, plan=[fault("storm", 0, 0.1, steps=steps)])
+    assert [(part.name, part.event) for part in parts_of(run)] == [("break", "")]
+    assert not run.stats.events.tried
+    assert not run.stats.missed
+
+
+async def test_the_walk_exposes_damage_unless_the_system_may_forget(autojump_clock, storm):
+    def exposures(run):
+        return {
+            (first.kind.partition("-")[0], second.kind)
+            for first, second in pairwise(steps_of(run))
+            if second.options.get("spares")
+            or (second.kind == "partition-one" and second.options.get("restarts"))
+        }
+
+    plan = [fault("storm", seed, 0.1, seed=seed) for seed in range(10)]
+    found = exposures(await storm(talks=True, plan=plan))
+    assert {
+        ("kill", "partition-one"),
+        ("break", "partition-one"),
+        ("partition", "kill-all"),
+    } <= found
+    assert not exposures(await storm("-kill-all", talks=True))
+
+
+async def test_the_crashed_node_returns_only_when_the_leader_has_been_cut_off(
+    autojump_clock, storm
+):
+    run = await storm(plan=trial_of(("kill", FOLLOWER), ("partition-one", {"restarts": True})))
+    kill, cut = parts_of(run)
+    assert cut.nodes == ("n1",)
+    assert [each.f for each in run.annotations][:3] == ["kill", "partition-one", "restart"]
+    assert kill.end < cut.end
+
+
+async def test_a_tour_confirms_a_value_with_cas_at_each_node(autojump_clock, storm):
+    run = await storm(cas=True, plan=[fault("storm", 0, 0.1, seed=0)])
+    served = run.cluster.served
+    swaps = [at for at, (_, each) in enumerate(served) if each.f == "cas" and "seen" in each.value]
+    assert {served[at][0] for at in swaps} == {1, 2, 3}
+    for at in swaps:
+        node, swap = served[at]
+        assert swap.value[0] == "seen" != swap.value[1]
+        assert (node, Request("get", swap.key)) in served[at + 1 : at + 4]

@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from gong.harness.faults.coverage.crashes import CrashCoverage
+from gong.harness.faults.coverage.events import EventCoverage
 from gong.harness.faults.interface import FaultStats
 from gong.harness.files.scratch import used_alone
 from gong.harness.overview.page import render_overview
@@ -53,6 +54,21 @@ def test_every_search_leaves_a_record_and_a_page_which_the_overview_lists(runs, 
     link = f'href="./../kv-5/report.html?list=../{folder.name}/search.html"'
     assert (link in page) == (outcome == "failed")
     assert f'href="./{folder.name}/search.html?list=' in render_overview(Path("runs")).decode()
+
+
+@pytest.mark.medium
+def test_the_record_has_the_faults_at_each_event_and_the_cost_of_each_item(runs, gong):
+    events = EventCoverage(seen=Counter(["log:saved snapshot"]))
+    events.offer("break", "log")
+    events.note_fault("kill", "log:saved snapshot")
+    runs.fields = lambda _: {"events": events.as_json(), "cpu_s": 1.5}
+    gong(*CONTINUED)
+    record = read_record(NIGHTLY)
+    cells = record.tables["events"]["log:saved snapshot"].cells
+    assert cells == {"kill": Cell(len(record.runs), 1), "break": Cell()}
+    assert "break<br><small>0 of 1" in (NIGHTLY / "search.html").read_text()
+    assert {run.cpu_s for run in record.runs} == {1.5}
+    assert {run.item for run in record.runs} <= {each.owed.name for each in record.round.accounts}
 
 
 def test_the_record_is_saved_while_the_search_runs(runs, gong):
