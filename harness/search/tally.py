@@ -214,9 +214,10 @@ class Tally:
 
     def start_new_run(self, seed: int, elapsed_s: float = 0.0) -> Experience:
         """Return what a run that draws its own options should know. Pass its seed to `add` too."""
-        assignment = self.rounds.start(seed) if self.rounds else Assignment()
         # A long run with one named fault would take the time of all the others.
-        room = self.starts.room(self.rest(elapsed_s)) if self.named.had_their_runs else Room()
+        is_long = self.starts.are_costly and self.named.had_their_runs
+        assignment = self.rounds.start(seed, has_few_runs=is_long) if self.rounds else Assignment()
+        room = self.starts.room(self.rest(elapsed_s)) if is_long else Room()
         costs = dataclasses.replace(costs_of(self._usages), room=room)
         if costs.has_costly_start(nodes := assignment.nodes or max(self._sizes, default=1)):
             self.planned_s[seed] = nodes * self.starts.node_cpu_s + costs.allowance_s(nodes)

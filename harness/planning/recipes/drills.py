@@ -65,14 +65,18 @@ def with_keys(situation: Situation) -> list[str]:
     return [] if is_own else [name for name in names if name in WRITE_ONCE_WORKLOADS]
 
 
-def _trials(situation: Situation, operations: int, seconds: float, *, starts: int = 0) -> int:
-    """Return how many trials of this size a run can afford."""
+def _trials(
+    situation: Situation, operations: int, seconds: float, *, most: int, starts: int = 0
+) -> int:
+    """Return how many trials of this size a run can afford. Only a costly start is worth more than `most`."""
     costs, nodes = situation.choices.memory.costs, situation.options.nodes
     trial_s = costs.of(operations=operations, starts=starts, node_seconds=nodes * seconds)
     if last := situation.last_drill:
         trial_s = last.trial_s or trial_s
     affordable = round(costs.allowance_s(nodes) / trial_s)
-    useful = min(affordable, situation.assignment.trials_max or affordable)
+    useful = min(affordable, most, situation.assignment.trials_max or affordable)
+    if costs.has_costly_start(nodes):
+        useful = round(costs.repetitions(nodes, cpu_s=trial_s, seconds=seconds))
     # A trial may miss its aim, and the search is undecided if a named drill has had no effect.
     return max(2 if situation.required else 1, useful)
 
@@ -111,7 +115,7 @@ def thin_quorums(faults: Sequence[str], situation: Situation) -> PartialOptions:
     resets = situation.available([situation.registry[RESETS]])
     left_out = [kind.name for kind in resets if kind not in situation.named]
     drawn = profile(faults, situation) | _standing_in(faults[0], left_out, situation)
-    trials = min(_trials(situation, 25 * STEPS, _TRIAL_S), 4)  # one of each style
+    trials = _trials(situation, 25 * STEPS, _TRIAL_S, most=4)  # one of each style
     keys = 2 * situation.options.nodes * STEPS * trials
     return _sized(drawn, situation, trials, length_s=3 * _TRIAL_S * trials, keys=keys)
 
@@ -146,7 +150,7 @@ def storms(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Spend the allowance on trials, and tell the drill which kinds of fault it may draw."""
     profile = _before_trials(rate=(10, 20), clients=(12,), keys=(1, 2), fits_transactions=True)
     drawn = profile(faults, situation) | _standing_in(faults[0], (), situation)
-    trials = min(_trials(situation, 15 * storm.STEPS, 2 * _TRIAL_S, starts=3), 20)
+    trials = _trials(situation, 15 * storm.STEPS, 2 * _TRIAL_S, starts=3, most=20)
     keys, length_s = 4 * storm.STEPS * trials, 6 * _TRIAL_S * trials + USUAL_HOLD_S
     drawn = _sized(drawn, situation, trials, length_s=length_s, keys=keys)
     kinds = _kinds_of_storms(situation)
@@ -193,7 +197,7 @@ def expects_snapshots(situation: Situation) -> bool:
 def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Take the settings with which the nodes compact their logs."""
     drawn = _before_trials(rate=(10, 20), clients=(6,), has_all_settings=True)(faults, situation)
-    trials = min(_trials(situation, WRITES + 6 * BATCH, _TRIAL_S), 10)  # two of each style
+    trials = _trials(situation, WRITES + 6 * BATCH, _TRIAL_S, most=10)  # two of each style
     length_s = 4 * _TRIAL_S * trials + USUAL_HOLD_S
     return _sized(drawn, situation, trials, length_s=length_s, keys=3 * BATCH * trials)
 
@@ -229,7 +233,7 @@ def sole_witness(faults: Sequence[str], situation: Situation) -> PartialOptions:
     choices, last = situation.choices, situation.last_drill
     drawn = _before_trials()(faults, situation)
     # An average trial has two starts, about nine batches of requests, and a failover.
-    trials = min(_trials(situation, 9 * BATCH * _LARGE, FAILOVER_S, starts=2), 60)
+    trials = _trials(situation, 9 * BATCH * _LARGE, FAILOVER_S, starts=2, most=60)
     if (
         last
         and _has_suitable_survey(last, situation)
@@ -256,7 +260,8 @@ def housekeeping(faults: Sequence[str], situation: Situation) -> PartialOptions:
     growth = 1 + situation.turn % _SIZES
     costs, nodes = situation.choices.memory.costs, situation.options.nodes
     idle_s = min(_IDLE_MAX_S, growth / 4 * costs.allowance_s(nodes) / (nodes * costs.node_second_s))
-    trials = min(growth * _trials(situation, 36 * BATCH * _LARGE, 4 * FAILOVER_S, starts=8), 60)
+    trials = _trials(situation, 36 * BATCH * _LARGE, 4 * FAILOVER_S, starts=8, most=60)
+    trials = max(trials, min(growth * trials, 60))
     # The trials write as much again in order to reach the points of the survey.
     drawn, writes = _before_trials()(faults, situation), _writes(situation, growth / 3) / _LARGE
     return _at_points(drawn, situation, 1 + max(2, trials), writes, idle_s=idle_s)

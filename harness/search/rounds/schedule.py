@@ -60,10 +60,12 @@ class Round:
         first = self.accounts[0]
         return first if first.obligation.measure is Measure.ESSENTIALS else None
 
-    def next_account(self) -> Account:
+    def next_account(self, *, has_few_runs: bool = False) -> Account:
         """Return the account that gets the next run. Some account must be waiting."""
         if self.essentials and self.essentials.needs_run:
             return self.essentials
+        if has_few_runs and (broad := [each for each in self.waiting if _is_broad(each)]):
+            return broad[0]
         round_s = sum(account.used_s for account in self.accounts)
         for account in self.accounts:
             if account.is_below_share(round_s):
@@ -140,13 +142,13 @@ class Rounds:
         may_add = len(self._rounds) < (self.wanted or inf)
         return may_add or any(each.waiting for each in self._rounds)
 
-    def start(self, seed: int) -> Assignment:
-        """Decide what the run with this seed is for."""
+    def start(self, seed: int, *, has_few_runs: bool = False) -> Assignment:
+        """Decide what the run with this seed is for. If the runs are few, the broad items go first."""
         assert self.needs_run
         if not any(each.waiting for each in self._rounds):
             self._rounds.append(self.new_round(self._rounds[-1].number + 1))
         round_ = next(each for each in self._rounds if each.waiting)
-        account = round_.next_account()
+        account = round_.next_account(has_few_runs=has_few_runs)
         account.running += 1
         self._running[seed] = round_, account
         assignment = _assignment(account, _shape(account.obligation, round_, seed))
@@ -204,6 +206,13 @@ class Rounds:
             owed=[] if self.completed >= (self.wanted or 1) else self.owed(),
             unmet=self.described(unmet),
         )
+
+
+def _is_broad(account: Account) -> bool:
+    """Return whether an account has had no run, and one run has many kinds of fault, as a storm does."""
+    obligation = account.obligation
+    has_many_kinds = obligation.cpu_share > 0 or obligation.measure is Measure.KINDS
+    return has_many_kinds and not (account.runs or account.running)
 
 
 def _shape(obligation: Obligation, round_: Round, seed: int) -> Shape:

@@ -136,8 +136,13 @@ def test_a_measured_start_is_not_blamed_on_the_requests():
 
 
 @pytest.mark.slow
-def test_a_costly_start_gets_longer_runs_and_the_result_says_so():
-    assert "costly start" in summary(planned_search(Server, 4, start_s=3).tally.result(None))
+@pytest.mark.parametrize("start_s", [3, 30])
+def test_a_costly_start_takes_at_most_a_quarter_of_a_search(start_s):
+    runs, tally = planned_search(Server, 10, start_s=start_s)
+    result = tally.result(None)
+    assert 0.1 < result.search.start_share <= 0.25
+    assert {each.kind for each in runs[1].plan} == {"storm"}
+    assert "costly start" in summary(result)
 
 
 @pytest.mark.slow
