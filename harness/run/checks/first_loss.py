@@ -5,7 +5,7 @@ A counterexample may span many crashes, and it does not show that the length of 
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from math import inf
+from math import comb, inf
 from typing import Final, NamedTuple
 
 from gong.harness.cluster.interface import System
@@ -17,6 +17,8 @@ _SHORT_BYTES_MAX: Final = 100
 """A server that fails for an unknown reason is not suspected of a limit below this length."""
 _UNPADDED_BYTES_MAX: Final = 16
 """Values without padding differ in length too, but no server is suspected of refusing them."""
+_ODDS_MIN: Final = 100
+"""A loss that has nothing to do with lengths hits just the longest values less than once in this many."""
 
 
 class _Readback(NamedTuple):
@@ -86,6 +88,8 @@ def _lost_long_values(readbacks: Sequence[_Readback]) -> str | None:
     if _length(oldest) <= _UNPADDED_BYTES_MAX:
         return None
     if (shortest := min(map(_length, lost.values()))) > limit:
+        if comb(len(lost) + len({write.key for write in kept}), len(lost)) < _ODDS_MIN:
+            return None
         return (
             f"Only long values were lost from the write-once keys: each had at least "
             f"{shortest:,} bytes, and those that survived had at most {limit:,}."

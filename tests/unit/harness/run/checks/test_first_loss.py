@@ -36,8 +36,15 @@ def test_a_stated_limit_is_quoted(hints):
 
 
 def test_the_loss_of_only_long_values_is_named(hints):
-    hint = hints([1000, 0, 5000, 100], lambda values: [v if len(v) < 256 else None for v in values])
+    sizes = [1000, 0, 5000, 100] * 3
+    hint = hints(sizes, lambda values: [v if len(v) < 256 else None for v in values])
     assert "each had at least 1,000 bytes, and those that survived had at most 100." in hint
+
+
+def test_a_few_lost_values_may_be_the_longest_by_chance(hints):
+    assert not hints(
+        [0, 100, 0, 0, 5000], lambda values: [v if len(v) < 99 else None for v in values]
+    )
 
 
 def test_a_value_of_a_few_bytes_is_not_called_long(hints):
@@ -62,10 +69,11 @@ def test_a_server_that_failed_may_have_choked_on_a_long_value(hints, size, is_na
 @pytest.mark.parametrize(("later_node", "is_lost"), [("n1", False), ("n2", True)])
 def test_a_value_that_its_node_returns_later_was_only_stale(tmp_path, later_node, is_lost):
     short, long = value_of(0, 100), value_of(1, 5000)
-    reads = [("k0", "n1", short), ("k1", "n1", None), ("k1", later_node, long)]
+    reads = [("k0", "n1", short), ("k1", "n1", None), ("k1", later_node, long), ("k2", "n1", None)]
     with Recorder(tmp_path / "history.jsonl") as recorder:
         recorder.ok(recorder.invoke(0, "put", short, key="k0"))
         recorder.ok(recorder.invoke(0, "put", long, key="k1"))
+        recorder.ok(recorder.invoke(0, "put", value_of(2, 0), key="k2"))
         for key, node, value in reads:
             recorder.ok(recorder.invoke(0, "get", key=key, node=node), value)
     hints = long_value_hints(load(tmp_path / "history.jsonl"), has_server_failed=False)
