@@ -28,6 +28,7 @@ a failover are rarer."""
 _SUCCESS: Final = re.compile(r"(2\d\d|0)( |$)|[$+:*]")
 _REFUSAL: Final = re.compile(r"\d+( |$)|-")
 """How the clients for HTTP, programs and RESP begin a reply. A line of another protocol has no status."""
+_SERVER_ERROR: Final = re.compile(r"5\d\d( |$)")
 
 
 def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
@@ -38,20 +39,15 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
     unchecked = [each for each in unexpected if is_read(each.f)]
     if not unchecked:
         return
-    # A search sums up the findings whose first lines are alike.
-    lines = ["reads with an unexpected reply were not checked, so a corrupt value could not show:"]
-    for group in error_groups(unchecked)[:_REPLIES_MAX]:
-        reply = group.message.removeprefix(_PREFIX)
-        lines.append(f"    {group.count:,} such as {reply!r:.100}")
-    untested = "reads with an unexpected reply"
-    yield Finding(Level.NOTE, "\n".join(lines), ["passed"], untested=untested)
+    refusals = {_form(each) for each in unexpected if not is_read(each.f)}
+    if unclear := [each for each in unchecked if not _is_plain_failure(each, refusals)]:
+        yield _note(unclear)
 
     if not (unchecked := _after_a_write(unchecked, run)):
         return
     kind = Kind.UNEXPLAINED_REPLY
     served = [each for each in operations if each.outcome is Outcome.OK and is_read(each.f)]
     knows_absent = run.observed.start.knows_absent or any(each.output is None for each in served)
-    refusals = {_form(each) for each in unexpected if not is_read(each.f)}
     if read := _usual_miss(unchecked, served, refusals, run.timeline.faults):
         reply = str(read.error).removeprefix(_PREFIX)
         text = (
@@ -76,6 +72,27 @@ def check_unexpected_replies(run: EndedRun) -> Iterator[Finding]:
             "unnoticed\n    Give that case a reply that no error has, and let ABSENT match it."
         )
         yield Finding(Level.INCONCLUSIVE, text, UNLESS_FAILED, kind=kind)
+
+
+def _is_plain_failure(read: Operation, refusals: set[tuple[str, str]]) -> bool:
+    """Return whether the reply is a server error of HTTP, or an error that writes got too.
+
+    Nearly every run with a fault has such replies, and they hold no value that could be checked.
+    """
+    reply = str(read.error).removeprefix(_PREFIX)
+    if _SERVER_ERROR.match(reply):
+        return True
+    return _form(read) in refusals and not _SUCCESS.match(reply) and _is_error(reply)
+
+
+def _note(reads: Sequence[Operation]) -> Finding:
+    # A search sums up the findings whose first lines are alike.
+    lines = ["reads with an unexpected reply were not checked, so a corrupt value could not show:"]
+    for group in error_groups(reads)[:_REPLIES_MAX]:
+        reply = group.message.removeprefix(_PREFIX)
+        lines.append(f"    {group.count:,} such as {reply!r:.100}")
+    untested = "reads with an unexpected reply"
+    return Finding(Level.NOTE, "\n".join(lines), ["passed"], untested=untested)
 
 
 def _after_a_write(reads: Sequence[Operation], run: EndedRun) -> list[Operation]:

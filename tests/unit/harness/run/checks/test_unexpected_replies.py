@@ -75,3 +75,24 @@ def test_one_success_without_a_readable_value_is_a_doubt(tmp_path, reply, second
     run = SimpleNamespace(history=history, timeline=Timeline(history), observed=Observed())
     levels = [each.level for each in check_unexpected_replies(run)]
     assert (Level.SUSPECT in levels) == is_doubted
+
+
+@pytest.mark.parametrize(
+    ("reply", "do_writes_get_it", "is_noted"),
+    [
+        ("500 leadership lost", False, False),
+        ("1 failed to connect", True, False),
+        ("409 not the leader", True, False),
+        ("1 failed to connect", False, True),
+        ("404 no such key", False, True),
+        ("200 try n2", True, True),
+    ],
+)
+def test_a_plain_failure_leaves_nothing_untested(tmp_path, reply, do_writes_get_it, is_noted):
+    with Recorder(path := tmp_path / "history.jsonl") as recorder:
+        recorder.info(recorder.invoke(0, "get", None, key="k"), f"UnexpectedReply: {reply}")
+        error = f"UnexpectedReply: {reply}" if do_writes_get_it else "timeout"
+        recorder.info(recorder.invoke(1, "put", "v", key="k"), error)
+    history = load(path)
+    run = SimpleNamespace(history=history, timeline=Timeline(history), observed=Observed())
+    assert any(each.untested for each in check_unexpected_replies(run)) == is_noted
