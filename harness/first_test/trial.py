@@ -184,7 +184,7 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     created = await _write_new_keys(probe)
     first_reads = await probe.read_back(probe.nodes, probe.may_be_ok(created))
     stored = keys_of(with_values(first_reads))
-    updated = [await probe.put(each.node, each.key) for each in created if each.key in stored]
+    updated = await _overwrite(probe, [each for each in created if each.key in stored])
     reads = await probe.read_back(probe.nodes, probe.may_be_ok(updated))
     found = with_values([*first_reads, *reads])
     values = {each.value for each in found}
@@ -193,6 +193,9 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     probe.shown = [*_one_per_node(created), *_one_per_node(reads or first_reads)]
     if not any(each in acknowledged for each in updated):
         probe.require_alive()
+        probe.shown = [*_one_per_node(step) for step in (created, first_reads, updated, reads)]
+        if acknowledged and not probe.may_be_ok(updated):
+            raise TrialFailed(await _about_failed_overwrites(probe, acknowledged))
         raise TrialFailed(_about_later_writes(probe, writes, [*first_reads, *reads]))
     _require_shared_data(acknowledged, found)
     writers, readers = _servers_of(acknowledged), _servers_of(found)
@@ -228,6 +231,32 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     if not refusals.has_one_from_a_server:
         lessons.notes.append(_NO_REFUSAL)
     return lessons
+
+
+async def _overwrite(probe: Probe, writes: Iterable[Exchange]) -> list[Exchange]:
+    updated: list[Exchange] = []
+    for write in writes:
+        # A node that hangs would let each write time out.
+        if not any(each.node is write.node and each.reply is None for each in updated):
+            updated.append(await probe.put(write.node, write.key))
+    return updated
+
+
+async def _about_failed_overwrites(probe: Probe, acknowledged: Sequence[Exchange]) -> str:
+    """Write one more new key, which shows whether the request or the server is at fault."""
+    node = acknowledged[-1].served_by
+    fresh = await probe.put(node, new_key())
+    probe.shown.append(fresh)
+    if probe.may_be_ok([fresh]):
+        return (
+            f"{node.name} took writes of new keys, but no write of a key that exists. --put must "
+            "also replace a value, as an upsert does."
+        )
+    return (
+        f"{node.name} took writes at first, and then none, not even of a new key. gong had injected "
+        "no fault, so the server hangs or has lost its leader by itself.\n"
+        f"The log of {node.name}: {probe.cluster.last_words(node.number)}"
+    )
 
 
 def _about_later_writes(probe: Probe, writes: Sequence[Exchange], reads: Sequence[Exchange]) -> str:

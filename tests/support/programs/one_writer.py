@@ -1,7 +1,7 @@
 """A store with a leader, for `gong init`.
 
-It is correct unless its style is "late", "lagging", "corrupt", "one-term", "fragile", "crashes" or
-"stale…".
+It is correct unless its style is "late", "lagging", "corrupt", "one-term", "fragile", "crashes",
+"wedges" or "stale…".
 The nodes share a directory in place of a replicated log, and the one that holds its lock leads.
 """
 
@@ -28,6 +28,7 @@ INDICES = itertools.count(1)
 ODD = "'''\"\"\"\\ {0} \x1b[2J\n__import__('os').abort() .*"
 leads = threading.Event()
 has_followed = threading.Event()
+is_wedged = threading.Event()
 unapplied = []
 
 
@@ -78,6 +79,14 @@ def access(key, value=None):
         path.with_suffix(f".new{OPTIONS.id}").write_text(value)
         path.with_suffix(f".new{OPTIONS.id}").replace(path)
     return path.read_text() if path.exists() else None
+
+
+def refuses_write(key):
+    if OPTIONS.style == "wedges" and access(key):
+        is_wedged.set()
+    if OPTIONS.style == "inserts":
+        return access(key) is not None
+    return is_wedged.is_set() or (OPTIONS.style == "once" and next(INDICES) > 1)
 
 
 class Http(BaseHTTPRequestHandler):
@@ -171,7 +180,7 @@ class Http(BaseHTTPRequestHandler):
             return 200, "OK"
         if OPTIONS.style == "short" and len(body) > 500:
             return 413, "too long"
-        if OPTIONS.style == "once" and body and next(INDICES) > 1:
+        if body and refuses_write(key):
             return 503, "no quorum"
         if OPTIONS.style == "crashes" and body and next(INDICES) > 1:
             os._exit(3)

@@ -351,6 +351,14 @@ def test_the_message_says_how_later_writes_were_not_read_back(init, style, advic
     assert advice in init(style, *HTTP, status=2)
 
 
+@pytest.mark.parametrize("style", ["inserts", "wedges"])
+def test_a_server_that_stops_serving_is_told_from_a_write_that_cannot_replace(init, style):
+    printed = init(style, *HTTP, "--nodes", "1", status=2)
+    assert "→ 503 no quorum" in printed
+    assert ("--put must" in printed) == (style == "inserts")
+    assert ("the server hangs" in printed) == (style == "wedges")
+
+
 def test_a_leader_that_does_not_reply_is_named_with_its_log(init, monkeypatch):
     monkeypatch.setattr(trial, "ELECTION_S", 1)
     printed = init("silent", *HTTP, status=2)
