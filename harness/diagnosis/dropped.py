@@ -57,7 +57,7 @@ def faults_after_drop(
     place = calls.index(last)
     near = calls[max(place - _CALLS_MAX, 0) : place + _CALLS_MAX]
     near_causes = {each: causes[each] for each in near if each in causes}
-    passages = []
+    passages: list[_Passage] = []
     for other in _neighbours(subject, load):
         ids = attribution.ids_of([other], load)
         own = attribution.concerning(near, near_causes, [other], ids)

@@ -130,8 +130,12 @@ class ExactShrinking:
                     for done in range(0, replays, self.jobs):
                         await all_at_once(self._verify, range(min(self.jobs, replays - done)))
             self._is_late = spending.cancelled_caught
-            if self._is_late and self._search and self._search.stopped_by == "interrupt":
-                self._search.stopped_by = "budget"
+            if self._is_late:
+                self._blame_the_budget()
+
+    def _blame_the_budget(self) -> None:
+        if self._search is not None and self._search.stopped_by == "interrupt":
+            self._search.stopped_by = "budget"
 
     async def _begin(self, schedules: int) -> ExactSearch | None:
         """Reproduce the failure, at once with an earlier end if possible. That saves the longest run."""

@@ -122,12 +122,11 @@ class Search:
         rejected: list[Candidate] = []
         # Leave time for the measurement, but at least half of what remains for the search.
         half = (1 - budget.used) / 2
-        async with budget.until_spent(lambda: min((self.measurements + 1) * self._cost, half)):
+        until_spent = budget.until_spent(lambda: min((self.measurements + 1) * self._cost, half))
+        async with until_spent as spending:
             while await self._improve(rejected, budget):
                 half = (1 - budget.used) / 2
-            self.stopped_by = None
-            return
-        self.stopped_by = "budget"
+        self.stopped_by = "budget" if spending.cancelled_caught else None
 
     async def _improve(self, rejected: list[Candidate], budget: Budget) -> bool:
         """Accept the first smaller candidate that fails, and return False if there is none."""

@@ -111,7 +111,7 @@ def _first_stall(
 
     def first(service: Service) -> tuple[_Period, Stall] | None:
         stalls = _stalls(run, service, periods, bound_s)
-        return min(stalls, key=lambda each: _is_due_to_gaps(run, *each, bound_s), default=None)
+        return min(stalls, key=lambda it: _is_due_to_gaps(run, it[0], it[1], bound_s), default=None)
 
     found = first(Service(run.timeline)) if periods else None
     if found and (predictions := predictions_of(run.test.own_workload, run.history, run.verdict)):

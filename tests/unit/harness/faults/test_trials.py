@@ -204,7 +204,10 @@ def test_the_summary_the_statistics_and_the_page_have_the_same_rows(run):
 @slow
 def test_a_comparison_begins_with_the_failovers(run):
     groups = [group_of(run(BROKEN, rate=2), "manual"), group_of(run(HEALTHY), "automatic")]
-    pattern = r"After kill-leader in automatic, 3 of 3 failed over, in 1\..* s; in manual, 0 of 1 failed over\."
+    pattern = (
+        r"After kill-leader in automatic, 3 of 3 failed over, in 1\..* s; "
+        r"in manual, 0 of 1 failed over\."
+    )
     assert re.fullmatch(pattern, difference_of(groups))
     assert "For manual, these are lower bounds" in " ".join(lines_of(groups, [], 200))
     assert [group.as_json()["failovers"]["missing"] for group in groups] == [1, 0]
