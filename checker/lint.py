@@ -19,7 +19,7 @@ lazy from gong.checker.doubting.recording import WALL_CLOCK, mixed_clocks, witho
 lazy from gong.checker.errors import CheckerError
 lazy from gong.checker.formal import check
 lazy from gong.checker.guarantee import GuaranteeModel
-lazy from gong.checker.input.beginning import first_rows, place_of
+lazy from gong.checker.input.beginning import first_rows
 lazy from gong.checker.input.class_mistakes import class_advice
 lazy from gong.checker.input.coverage import never_succeeded
 lazy from gong.checker.input.guards import timeout_warnings
@@ -32,6 +32,7 @@ lazy from gong.checker.model import Model, as_written, defines
 lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.rows import field, picked, taken
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import show, token
 lazy from gong.checker.verdict import (
     Invalid,

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from gong.checker.doubting.error_words import NOT_FOUND, Phrases, concerns_data
 from gong.history.operation import TAKES
-lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import Value, show, token
 lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.columns import ABSENT, NULL, OUTCOMES

@@ -10,7 +10,7 @@ from msgspec import structs
 lazy from gong.checker.doubting.absences import as_observations, describe, late_absences
 lazy from gong.checker.follow_up import final_state
 lazy from gong.checker.guarantee import GuaranteeModel
-lazy from gong.checker.input.beginning import LOOKED_AT, first_rows, place_of
+lazy from gong.checker.input.beginning import LOOKED_AT, first_rows
 lazy from gong.checker.input.prefix import as_of
 lazy from gong.checker.input.reading import Reading
 lazy from gong.checker.linearizability.columnar.operations import operations_at
@@ -18,6 +18,7 @@ lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import traits_of
 lazy from gong.checker.stages.case import Case
 lazy from gong.checker.stages.readings import doubt_from
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import Value, show, token
 lazy from gong.checker.verdict import NotLinearizable, Undecided, Verdict
 lazy from gong.findings import Finding, Kind

@@ -5,9 +5,9 @@ from itertools import islice
 from typing import Final
 
 lazy from gong.checker.guarantee import GuaranteeModel
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.model import Model, defines
 lazy from gong.checker.stages.case import Case
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import show, token
 lazy from gong.findings import Finding, Kind
 lazy from gong.history import History, Operation, Outcome

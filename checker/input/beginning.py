@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from itertools import islice, repeat
 from typing import Final, NamedTuple
 
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import Value
 lazy from gong.history import History, Operation, Outcome, positions
 lazy from gong.history.columns import NULL, OUTCOMES
@@ -52,12 +53,3 @@ def row_of(operation: Operation) -> InputRow:
     """Convert an operation to a row."""
     o = operation
     return InputRow(o.f, o.key, o.value, o.output, place_of(o), o.outcome)
-
-
-def place_of(operation: Operation) -> str:
-    """Return the location of an operation for use in a message."""
-    return (
-        f"operation {operation.index}"
-        if operation.line is None
-        else positions.place(operation.line)
-    )

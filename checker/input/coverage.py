@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.names import OVERWRITES
 lazy from gong.checker.models.swaps import Swapped
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import Value, show
 lazy from gong.history import History, Operation, Outcome
 

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 lazy from gong.checker.budget import Budget, Meter
 lazy from gong.checker.errors import CheckerError, ModelError
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.input.class_mistakes import (
     reject_class_mistakes,
     reject_false_copies,
@@ -48,6 +47,7 @@ lazy from gong.checker.models.classes.model import acknowledges, class_model, pl
 lazy from gong.checker.models.classes.results import Raised, UnrecordableError, as_recorded
 lazy from gong.checker.models.source.comparisons import Comparisons, FailedComparison
 lazy from gong.checker.rows import position_of
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import Value, scalars, show, token
 lazy from gong.checker.verdict import Counterexample
 lazy from gong.history import Operation

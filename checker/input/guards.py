@@ -19,7 +19,7 @@ lazy from gong.checker.budget import Budget
 lazy from gong.checker.errors import OperationError
 lazy from gong.checker.guarantee import GuaranteeModel
 lazy from gong.checker.input.batches import is_batch, reject_batches
-lazy from gong.checker.input.beginning import InputRow, first_rows, place_of, row_of
+lazy from gong.checker.input.beginning import InputRow, first_rows, row_of
 lazy from gong.checker.input.encoding_mismatch import EncodingMismatches
 lazy from gong.checker.input.faithful import is_faithful
 lazy from gong.checker.input.false_rejections import reject_false_rejection
@@ -42,6 +42,7 @@ lazy from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, m
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.versioned_store import VersionedStore
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import Value, show, token
 lazy from gong.checker.verdict import Counterexample
 lazy from gong.history.formats import porcupine

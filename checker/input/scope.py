@@ -13,7 +13,7 @@ from functools import cache
 from typing import Final
 
 lazy from gong.checker.errors import OperationError
-lazy from gong.checker.input.beginning import LOOKED_AT, place_of
+lazy from gong.checker.input.beginning import LOOKED_AT
 lazy from gong.checker.input.interpretation import Interpreter, interpreted
 lazy from gong.checker.input.left_out import Violated, unchecked_process_error
 lazy from gong.checker.input.transactions import reject_transactions
@@ -25,6 +25,7 @@ lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.catalogue import MODELS
 lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.rows import field
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import IncomparableError, Value, show, token
 lazy from gong.history import Event, History, Invocation, Ok, Operation, Outcome
 lazy from gong.history.columns import ABSENT, NULL, TEXT

@@ -21,12 +21,13 @@ from gong.checker.models.names import GETS, PUTS
 lazy from gong.checker.answers import reports_failure
 lazy from gong.checker.errors import OperationError
 lazy from gong.checker.input.batches import reject_returned_batch
-lazy from gong.checker.input.beginning import InputRow, first_rows, place_of
+lazy from gong.checker.input.beginning import InputRow, first_rows
 lazy from gong.checker.input.encoding_mismatch import EXACT_MAX, EncodingMismatches
 lazy from gong.checker.input.faithful import is_faithful
 lazy from gong.checker.limits import watched
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import Value, show, token, value_of
 lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.columns import NUMBER, TEXT, Columns

@@ -11,10 +11,10 @@ from typing import Final
 from msgspec import structs
 
 lazy from gong.checker.guarantee import GuaranteeModel
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.input.reading import Reading
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.verdict import Invalid, NotLinearizable, Verdict
 lazy from gong.findings import Kind
 lazy from gong.history import History, Operation, Outcome

@@ -4,10 +4,10 @@ Taken literally, such histories cause false positives. The error says what to re
 """
 
 lazy from gong.checker.errors import OperationError
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.limits import watched
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.mutex import Mutex
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import show
 lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.columns import FALSE, TEXT

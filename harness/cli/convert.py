@@ -25,7 +25,7 @@ from gong.harness.cli.files import (
 )
 from gong.history.formats import cbor, jepsen_edn, jsonl as gong, operations as finished
 lazy from gong.checker.answers import is_number, reports_failure
-lazy from gong.checker.input.beginning import place_of
+lazy from gong.checker.support.places import place_of
 lazy from gong.harness.cli import ExitCode, InputError
 lazy from gong.harness.formatting.terminal import echo
 lazy from gong.history import History, HistoryError, Operation, Outcome

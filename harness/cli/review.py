@@ -28,10 +28,10 @@ lazy from gong.checker.inference.initial import (
     first_values,
     is_about_beginning,
 )
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.input.interpretation import interpreted
 lazy from gong.checker.stages.case import Case
 lazy from gong.checker.stages.readings import doubt_from
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.transactions.results import Isolation
 lazy from gong.checker.values import token
 lazy from gong.harness.cli.inferred import as_arguments

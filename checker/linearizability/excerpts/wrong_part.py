@@ -9,13 +9,13 @@ from itertools import takewhile
 from operator import eq
 from typing import Final
 
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.input.guards import cited_by
 lazy from gong.checker.input.suspect_answers import written_pair
 lazy from gong.checker.limits import spend, watched
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import traits_of
 lazy from gong.checker.models.names import GETS
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import ELLIPSIS, Value, show, token, value_of, whole_text
 lazy from gong.checker.verdict import Counterexample
 lazy from gong.history import History, Operation, Outcome

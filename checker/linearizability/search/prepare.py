@@ -18,11 +18,11 @@ from functools import cached_property, partial
 from typing import Final, NoReturn
 
 lazy from gong.checker.errors import OperationError
-lazy from gong.checker.input.beginning import place_of
 lazy from gong.checker.limits import watched
 lazy from gong.checker.linearizability.search.table import TransitionTable
 lazy from gong.checker.model import UNKNOWN, Action, Model, actions_of
 lazy from gong.checker.rows import field, picked, taken
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import token
 lazy from gong.history import Operation, Outcome
 
