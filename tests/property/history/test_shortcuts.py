@@ -72,9 +72,10 @@ def test_the_edn_of_puts_is_read_natively(keys, result):
         {"process": 1, "f": "put", "key": key, "value": at, "call": 2 * at, "return": 2 * at + 1}
         for at, key in enumerate(keys)
     ]
+    read = {"process": 1, "f": "get", "key": keys[1], "output": 1, "call": 8, "return": 9}
     file = BytesIO()
-    jepsen_edn.write(file, load(BytesIO(lines(puts).encode())).operations)
+    jepsen_edn.write(file, load(BytesIO(lines([*puts, read]).encode())).operations)
     assert f":value {result.replace('x', keys[1])}, :time 3" in file.getvalue().decode()
     history = jepsen_edn.read(BytesIO(file.getvalue()), keyed=True)
     assert history.columns is not None
-    assert [(o.key, o.value) for o in history.operations] == [(keys[0], 0), (keys[1], 1)]
+    assert [(o.key, o.value) for o in history.operations][:2] == [(keys[0], 0), (keys[1], 1)]
