@@ -195,7 +195,9 @@ def command(
         echo(textwrap.fill(note, _WIDTH, break_on_hyphens=False) + "\n")
     has_leader = nodes > 1 and (knows_leader or lessons.leader_serves)
     echo(f"Wrote {file}. Read it, and then try:")
-    echo(f"  gong run {arguments} --faults {'kill-leader' if has_leader else 'kill'}")
+    if has_leader:
+        echo(f"  gong run {arguments} --faults kill-leader")
+    echo(f"  gong run {arguments} --faults all")  # most stale reads need more than a kill
     echo(f"  gong search {arguments}")
     return ExitCode.VALID
 
