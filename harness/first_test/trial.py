@@ -7,6 +7,7 @@ key that was never written means "absent" for every key, unless the server shows
 import os
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from math import ceil
 from pathlib import Path
 from random import SystemRandom
@@ -47,6 +48,8 @@ from gong.node.runtime.nursery import bare_errors
 ELECTION_S: Final = 20.0
 """Servers that were written for teaching often have election timeouts of ten seconds."""
 _KEYS_PER_NODE: Final = 3
+_ELECTIONS_MAX: Final = 4
+"""On a busy machine, a server with a short election timeout changes its leader every few seconds."""
 _ONE_PACKET_BYTES: Final = 1000
 _QUEUED: Final = 25
 """A request may have to wait for one from each client of a run."""
@@ -179,9 +182,39 @@ async def _stores(probe: Probe, node: Node, size: int, lessons: Lessons) -> bool
     return False
 
 
-async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Served:
+    """The requests to a cluster without faults."""
+
+    writes: list[Exchange]
+    acknowledged: list[Exchange]
+    """The writes that were read back."""
+    reads: list[Exchange]
+    """The reads after the overwrites."""
+    found: list[Exchange]
+    """All reads that returned their values."""
+    term: str | None
+
+
+async def _watch_steady_cluster(probe: Probe, leader: str | None) -> _Served:
+    """Write and read keys. Begin again if that failed because the cluster elected another leader."""
+    for _ in range(_ELECTIONS_MAX):
+        created = await _write_new_keys(probe)
+        try:
+            return await _overwrite_and_read(probe, created, leader)
+        except TrialFailed:
+            took_writes = [each.node for each in probe.may_be_ok(created)]
+            others = [node for node in probe.nodes if node not in took_writes]
+            if not probe.may_be_ok([await probe.put(node, new_key()) for node in others]):
+                raise
+    raise TrialFailed(
+        f"The cluster changed its leader {_ELECTIONS_MAX} times without a fault, so gong could not "
+        "learn its replies. Raise the server's election timeout, or use a less busy machine."
+    )
+
+
+async def _overwrite_and_read(probe: Probe, created: list[Exchange], leader: str | None) -> _Served:
     # An overwrite may have a reply of its own, such as one with the previous value.
-    created = await _write_new_keys(probe)
     first_reads = await probe.read_back(probe.nodes, probe.may_be_ok(created))
     stored = keys_of(with_values(first_reads))
     updated = await _overwrite(probe, [each for each in created if each.key in stored])
@@ -198,12 +231,19 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
             raise TrialFailed(await _about_failed_overwrites(probe, acknowledged))
         raise TrialFailed(_about_later_writes(probe, writes, [*first_reads, *reads]))
     _require_shared_data(acknowledged, found)
-    writers, readers = _servers_of(acknowledged), _servers_of(found)
+    writers = _servers_of(acknowledged)
     term = None
     if leader is not None:
         term = term_in(_only_leader(probe, leader, writers).last_logged(leader, whole_line=True))
     if probe.requests.leader is not None:
         await _require_named_leader(probe, writers)
+    return _Served(writes=writes, acknowledged=acknowledged, reads=reads, found=found, term=term)
+
+
+async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
+    served = await _watch_steady_cluster(probe, leader)
+    acknowledged, found = served.acknowledged, served.found
+    writers, readers = _servers_of(acknowledged), _servers_of(found)
     absent = [await probe.get(node, new_key()) for node in readers * _KEYS_PER_NODE]
     probe.shown += absent[:1]
 
@@ -211,7 +251,7 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
     writer = next((node for node in readers if node in writers), writers[0])
     reader = writer if writer in readers else readers[0]
     changes = await try_changes(probe, writer=writer, reader=reader)
-    lost = [each for each in writes if each not in acknowledged]
+    lost = [each for each in served.writes if each not in acknowledged]
     refusals = await provoke_refusals(probe, acknowledged, writer=writer)
     refusals.writes += [*lost, *changes.without_effect]
     lessons = Lessons(
@@ -219,14 +259,14 @@ async def _learn_replies(probe: Probe, leader: str | None) -> Lessons:
         found=pattern_of(replies_of(found), values=[each.value for each in found]),
         attributes=probe.attributes | _timeout_for(probe, [*acknowledged, *found]),
         leader=leader,
-        term=term,
+        term=served.term,
         refusals=refusals,
     )
     if len(probe.nodes) > 1 and 1 in (len(writers), len(readers)):
         lessons.leader_serves = "writes" if len(writers) == 1 else "reads"
     absent += changes.reads_of_deleted
-    _learn_absent(lessons, replies_of(absent), reads)
-    _learn_misses(lessons, reads, absent=absent, lost=lost)
+    _learn_absent(lessons, replies_of(absent), served.reads)
+    _learn_misses(lessons, served.reads, absent=absent, lost=lost)
     changes.teach(probe, lessons)
     if not refusals.has_one_from_a_server:
         lessons.notes.append(_NO_REFUSAL)

@@ -29,6 +29,7 @@ ODD = "'''\"\"\"\\ {0} \x1b[2J\n__import__('os').abort() .*"
 leads = threading.Event()
 has_followed = threading.Event()
 is_wedged = threading.Event()
+resigns = threading.Event()
 unapplied = []
 
 
@@ -39,7 +40,8 @@ def campaign():
         leads.set()
         term = " in term 1" if OPTIONS.style == "one-term" else ""
         print(f"became leader{term}", flush=True)  # noqa: T201 - its log
-        threading.Event().wait()
+        resigns.wait()
+        leads.clear()
 
 
 def hold_elections():
@@ -84,6 +86,9 @@ def access(key, value=None):
 def refuses_write(key):
     if OPTIONS.style == "wedges" and access(key):
         is_wedged.set()
+    if OPTIONS.style == "resigns" and access(key) and not access("resigned"):
+        access("resigned", OPTIONS.id)
+        resigns.set()
     if OPTIONS.style == "inserts":
         return access(key) is not None
     return is_wedged.is_set() or (OPTIONS.style == "once" and next(INDICES) > 1)

@@ -247,6 +247,13 @@ def test_a_cluster_is_set_up_once_and_asked_for_its_leader(init):
     assert run(*KILLS)["leader_changes"]
 
 
+def test_an_election_during_the_trial_is_not_blamed_on_the_options(init):
+    asking = ("--leader-request", "GET /status", "--leader-path", "nodes.0.leader")
+    printed = init("resigns", *HTTP, *asking)
+    assert "--faults kill-leader" in printed
+    assert "--faults all" in printed
+
+
 def test_a_wrong_setup_or_path_is_shown_with_its_reply(init, monkeypatch):
     monkeypatch.setattr(trial, "ELECTION_S", 1)
     printed = init("plain", *HTTP, "--nodes", "1", "--setup", "PUT /index", status=2)
