@@ -50,6 +50,9 @@ ALLOWED_WORK: Final = 1_000_000
 _PER_OPERATION: Final = 20
 """A long history gets this much work for each operation instead."""
 
+_LEAST_S: Final = 1.0
+"""The time for a user's model, unless its check has taken longer."""
+
 _ROUNDS_MAX: Final = 16
 """Runs of the native engine. If more keys have violations, checking them one by one is cheaper."""
 
@@ -77,7 +80,7 @@ def with_violated_keys(
     work = max(allowed_work(model, size, most=ALLOWED_WORK), _PER_OPERATION * size)
     meter = meter_since(budget, started)
     # One `step` of a user's model may take far longer than the work that is counted for it.
-    most_s = inf if is_built_in(model) else max(1.0, meter.spent / WORK_PER_S)
+    most_s = inf if is_built_in(model) else max(_LEAST_S, meter.spent / WORK_PER_S)
     # Each key is a whole object, so the searches may cut it into excerpts.
     count = _Count(
         history, model, meter.allowing(work, is_excerpt=is_built_in(model), most_s=most_s)

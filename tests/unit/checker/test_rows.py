@@ -137,7 +137,7 @@ def test_the_other_keys_are_decided_and_none_is_searched_again(tmp_path, monkeyp
     model, searched, search = gong.model_of(classes.Register), [], other_keys.check_key
     verdict = gong.check(history, model, shrink=False)
     monkeypatch.setattr(other_keys, "check_key", lambda *a: searched.append(1) or search(*a))
-    monkeypatch.setattr(other_keys, "WORK_PER_S", 1e-9)  # no limit on the time
+    monkeypatch.setattr(other_keys, "_LEAST_S", 60)  # the machine may be busy
     found = other_keys.with_violated_keys(history, verdict, model, budget=Budget(), started=0)
     assert (found.keys.count, found.keys.unchecked) == (count, 0)
     assert len(searched) == 2 - len(verdict.counterexample.other_orders)
