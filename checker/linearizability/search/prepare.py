@@ -22,9 +22,9 @@ lazy from gong.checker.limits import watched
 lazy from gong.checker.linearizability.search.table import TransitionTable
 lazy from gong.checker.model import UNKNOWN, Action, Model, actions_of
 lazy from gong.checker.rows import field, picked, taken
+lazy from gong.checker.support.places import place_of
 lazy from gong.checker.values import token
 lazy from gong.history import Operation, Outcome
-lazy from gong.history.positions import place
 
 _JSON: Final = frozenset({type(None), bool, int, float, str, list, dict})
 
@@ -150,9 +150,7 @@ def _valid_actions(part: Sequence[Operation], model: Model) -> list[Action]:
 
 
 def _refuse(operation: Operation, problem: str) -> NoReturn:
-    line = operation.line
-    where = f"operation {operation.index}" if line is None else place(line)
-    raise OperationError(f"{where}: {problem}")
+    raise OperationError(f"{place_of(operation)}: {problem}")
 
 
 def _arrivals(calls: list[int], called: list[int]) -> list[list[int]]:
