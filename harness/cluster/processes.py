@@ -25,6 +25,7 @@ from gong.harness.cluster.lifetimes import Lifetimes, OwnExit
 from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.servers import LocalServer, Server
+from gong.harness.concurrency.own_pauses import extended_by_pauses
 from gong.harness.concurrency.waiting import note_disturbance, until
 from gong.harness.errors import NeverHealthy, StartError
 from gong.harness.formatting.plurals import count_of, times
@@ -162,20 +163,23 @@ class Supervisor(ABC):
         member.lifetimes.launched = time.monotonic_ns()
         note_disturbance()
 
-    async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
-        member, limit_s = self._members[node], self._start_timeout_s + grace_s
-        with (
-            trio.move_on_after(limit_s),
-            polling(self.log_of(node).parent, 0.02, share=0.05, quiet_s=0.1) as pauses,
-        ):
+    async def _poll_until_ready(self, node: int) -> None:
+        member = self._members[node]
+        with polling(self.log_of(node).parent, 0.02, share=0.05, quiet_s=0.1) as pauses:
             while member.is_up and (member.is_restarted or member.server.exit_status() is None):
                 if await self._is_ready(node):
                     note_disturbance()
                     return
                 await pauses.pause()
-            if self._has_finished(member):
+            if not self._has_finished(member):
+                raise StartError(f"{member.name} did not start{quoting(self._quote(member))}")
+
+    async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
+        member, limit_s = self._members[node], self._start_timeout_s + grace_s
+        for left_s in extended_by_pauses(limit_s):
+            with trio.move_on_after(left_s):
+                await self._poll_until_ready(node)
                 return
-            raise StartError(f"{member.name} did not start{quoting(self._quote(member))}")
         if member.is_restarted:
             return  # another fault may keep it from starting, so only healing sets a limit
         why = f" ({reason})" if (reason := await self._why_not_ready(node)) else ""

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import trio
 
+from gong.harness.concurrency.own_pauses import PauseAwareClock
 from gong.harness.errors import InputError
 from gong.harness.files.full_disk import reporting_full_disk, watch_space
 from gong.harness.run.display import REFRESH_S, show_progress
@@ -54,4 +55,4 @@ def run_monitored(
         return replace(observed, setting=setting)
 
     with reporting_full_disk(directory.path), bare_errors(InputError):
-        return trio.run(monitor)
+        return trio.run(monitor, clock=PauseAwareClock())

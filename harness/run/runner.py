@@ -23,6 +23,7 @@ from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.interface import System
 from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.concurrency.own_pauses import skip_pauses, skipped_s
 from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.errors import Mistake, StartError, UserCodeError
 from gong.harness.faults import Target
@@ -347,7 +348,8 @@ class _Run:
             if not (self._remarks.problem or self._stuck or self._watch.alarm):
                 self._progress.phase = _PROBING
                 await self._tested.probe_recovery()
-            self._healing_s = trio.current_time() - self._progress.started_at - self._load_s
+            now = trio.current_time() + skipped_s()
+            self._healing_s = now - self._progress.started_at - self._load_s
 
     def halt_after_alarm(self) -> None:
         """Kill the servers if there was an alarm. No fault may be running any more."""
@@ -406,6 +408,7 @@ class _Run:
         if self._progress.phase == "loading":
             self._progress.phase = "healing"
             self._tested.stop_loading()
+            skip_pauses()
             if gaps := self._gaps.until_now():
                 self._context.recorder.annotate("nemesis", LOAD_ENDS, {LOOP_GAPS: gaps})
             else:

@@ -17,6 +17,7 @@ from typing import Any, Final
 import msgspec
 import trio
 
+from gong.harness.concurrency.own_pauses import PauseAwareClock
 from gong.harness.concurrency.quick_exit import quick_exit
 from gong.harness.concurrency.waiting import move_on_when
 from gong.harness.errors import InputError
@@ -184,7 +185,7 @@ def _perform() -> None:
         # If a client's import wrote bytecode, servers would see a new file, but not in a replay.
         sys.dont_write_bytecode = True
         run.secrets.on_added = partial(_pass_on_secrets, folder)
-        observed = trio.run(_run, run, folder)
+        observed = trio.run(_run, run, folder, clock=None if is_supervised() else PauseAwareClock())
     unfinished = folder / f"{ENDING}.new"
     unfinished.write_text(json.dumps(observations.as_json(observed)))
     unfinished.replace(folder / ENDING)
