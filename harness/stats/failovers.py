@@ -20,7 +20,13 @@ _MEANINGS: Final = (
         "election",
         "The time from the fault's start until gong saw the new leader, or that node served.",
     ),
-    ("service", "The time from the fault's start until writes were served again."),
+    (
+        "service",
+        (
+            "The time from the fault's start until writes were served again. The outage of writes can "
+            "be shorter, because it begins only with a write that waits or fails."
+        ),
+    ),
     ("rejoin", "The time from the healing until the old leader was a working follower."),
     (UNKNOWN, "The history does not show this."),
 )
@@ -78,8 +84,9 @@ def _reasons(failovers: Sequence[Failover]) -> Iterator[str]:
             rows.setdefault((_status(each), each.reason), []).append(f"{each.start_s:.1f} s{shard}")
     for (status, reason), times in rows.items():
         yield f"At {', '.join(times)}: {status}, because {reason}."
-    for start_s, gap_s in {each.start_s: each.gap_s for each in failovers if each.gap_s}.items():
-        yield f"At {start_s:.1f} s: that includes {seconds_text(gap_s)} s in which gong did not run."
+    gaps_s = {each.start_s: each.gap_s for each in failovers if round(each.gap_s, 2)}
+    for start_s, gap_s in gaps_s.items():
+        yield f"At {start_s:.1f} s: gong itself did not run for {seconds_text(gap_s)} s of that time."
 
 
 def _results(failover: Failover) -> list[str]:

@@ -48,6 +48,7 @@ class Excess(NamedTuple):
 
 def too_busy(gap_s: float) -> str:
     """Explain why a period that exceeds a limit is not blamed on the system."""
+    gap_s = max(gap_s, 0.01)  # a shorter gap can decide too, and must not be printed as none
     return (
         f"The machine was too busy to tell: gong itself did not run for {gap_s:.2f} s of that "
         "time. Repeat the run on a machine with less load"

@@ -422,17 +422,21 @@ class Service:
         own = everything if timings is everything.timings else self._downtimes_of(timings)
         search = OutageSearch(own, everything)
         found = search.periods(gaps, [each for each in wider if each.is_outage])
-        return [self._trimmed(each) for each in found if each.wait.start < self.load.end]
+        return [self._trimmed(each, timings) for each in found if each.wait.start < self.load.end]
 
-    def _trimmed(self, period: Found) -> Found:
+    def _trimmed(self, period: Found, timings: Timings) -> Found:
         """End a period with the load, and begin it with the loss of a leader that follows at once.
 
-        The requests that were in flight at that loss had been waiting, but not for an outage.
+        The requests that were in flight at that loss had been waiting, but not for an outage. Nor
+        does a request show one if later requests have overtaken it, as an earlier fault may leave it.
         """
         (start, end, has_ended), last = period.wait, self.load.end
-        loss = self._losses[bisect_left(self._losses, start)]
-        if loss < min(start + self.threshold_s * NS_PER_S, end, last):
-            start = loss
+        loss, moment = self._losses[bisect_left(self._losses, start)], self.threshold_s * NS_PER_S
+        if loss < min(end, last):
+            calls = timings.calls
+            earlier = range(bisect_left(calls, start - moment), bisect_right(calls, loss - moment))
+            if loss < start + moment or all(timings.returns[p] <= start for p in earlier):
+                start = loss
         wait = Wait(start, min(end, last), has_ended and end <= last)
         return Found(wait, max(period.confirmed_start, start), min(period.confirmed_end, last))
 

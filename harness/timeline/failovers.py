@@ -259,6 +259,8 @@ class _Trial:
         if served < inf:
             return "served", ""
         if has_election and not has_writes:
+            if self._load.end < elected:
+                return "not measured", "the load ended first"
             return "served", "gong knows of no write to it during the fault"
         if doubt := self._doubt(shard, has_election=has_election):
             return "not measured", doubt
