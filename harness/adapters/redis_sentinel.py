@@ -282,13 +282,20 @@ def _discovery_problem(sentinel: Connection, count: int) -> str:
 
 
 def _latest_master(nodes: Sequence[Node]) -> str | None:
-    """Return the master according to the sentinel that knows the latest failover."""
-    epochs = {}
+    """Return the master according to the sentinel that knows the latest failover.
+
+    The result is None if a sentinel is replacing that master, because its successor may serve already.
+    """
+    epochs, being_replaced = {}, set()
     for address in (node.address(_SENTINEL) for node in nodes):
         sentinel = Connection(address, timeout_s=_SENTINEL_TIMEOUT_S)
         with closing(sentinel), suppress(OSError, EOFError, Declined):  # it is down, or still new
-            epochs[address] = int(_master_state(sentinel)["config-epoch"])
-    return find_master(sorted(epochs, key=epochs.__getitem__, reverse=True))
+            state = _master_state(sentinel)
+            epochs[address] = int(state["config-epoch"])
+            if "failover_in_progress" in state["flags"].split(","):
+                being_replaced.add(f"{state['ip']}:{state['port']}")
+    master = find_master(sorted(epochs, key=epochs.__getitem__, reverse=True))
+    return None if master in being_replaced else master
 
 
 def _master_state(sentinel: Connection) -> dict[str, str]:

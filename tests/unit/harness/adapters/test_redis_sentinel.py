@@ -117,12 +117,14 @@ def test_a_replica_is_not_healthy_before_its_sentinel_listens(monkeypatch):
         ([(0, 1), (0, 1), (1, 2)], False),
         ([(2, 1), (1, 2), (1, 2)], True),
         ([(2, 1), None, None], True),
+        ([(0, 1), (0, 1, "failover_in_progress"), (0, 1)], False),
+        ([(1, 1), (0, 2, "failover_in_progress"), (1, 1)], True),
     ],
 )
 def test_a_master_is_healthy_only_if_no_sentinel_knows_a_later_one(
     monkeypatch, tmp_path, views, is_healthy
 ):
-    """Each sentinel that responds knows an epoch, and the number of its master."""
+    """Each sentinel that responds knows an epoch, the number of its master, and that master's flags."""
     nodes = nodes_below(tmp_path)
     known = {node.address("sentinel"): each for node, each in zip(nodes, views, strict=True)}
 
@@ -131,10 +133,12 @@ def test_a_master_is_healthy_only_if_no_sentinel_knows_a_later_one(
             return ["master", 0, []]
         if known[connection.address] is None:
             raise Unreachable("connection refused")
-        epoch, master = known[connection.address]
+        epoch, master, *flags = known[connection.address]
+        host, port = nodes[master - 1].address().split(":")
         if words[1] == "MASTER":
-            return ["config-epoch", str(epoch)]
-        return nodes[master - 1].address().split(":")
+            said = ",".join(["master", *flags])
+            return ["ip", host, "port", port, "flags", said, "config-epoch", str(epoch)]
+        return [host, port]
 
     monkeypatch.setattr(redis_sentinel, "Connection", lambda address, **_: Mock(address=address))
     monkeypatch.setattr(redis_sentinel, "ask", ask)
