@@ -1,6 +1,7 @@
 """Perform and judge a whole run against a sharded cluster in memory."""
 
 import time
+from contextlib import nullcontext
 from random import Random
 
 import trio
@@ -22,6 +23,8 @@ def runner(tmp_path, monkeypatch):
         return function(*arguments)
 
     monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
+    # Its thread wakes the loop in real time, which would make the order of tasks depend on the machine.
+    monkeypatch.setattr("gong.harness.run.runner.interrupting_hangs", lambda *_: nullcontext())
 
     def run(system, **given):
         shards = len(system.truth.replicas)
