@@ -201,6 +201,20 @@ def test_a_stored_run_is_judged_again(sample, capsys):
 
 
 @pytest.mark.medium
+@with_samples("runs/kv-*/observations.json")
+def test_a_stored_failover_keeps_its_times(sample):
+    (run,) = runs_in(sample)
+    stored = json.loads((run.path / "result.json").read_text()).get("failovers", [])
+    failovers = run.read_result().failovers
+    assert list(lost_values(stored, json.loads(msgspec.json.encode(failovers)))) == []
+    timeline = Timeline(load(run.history))
+    for each in failovers:
+        start = timeline.faults[each.number].start
+        gap_s = timeline.gap_s(start, start + each.seconds * 1e9)
+        assert gap_s == pytest.approx(each.gap_s, abs=0.002)
+
+
+@pytest.mark.medium
 @with_samples("runs/kv-*/plan.json")
 def test_a_replay_has_the_stored_plan(sample):
     (run,) = runs_in(sample)

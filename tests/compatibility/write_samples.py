@@ -9,8 +9,10 @@ Those of 0.1.0 are from its first build. Write a format that no release has yet 
 import json
 import platform
 import shutil
+import signal
 import subprocess
 import sys
+import time
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -110,6 +112,20 @@ def observations(release, load="--rate=15 --time-limit=8 --faults=kill-leader"):
     release.gong(f"run --nodes=3 --clients=4 --keys=2 --seed=1 --virtual-time {load}")
     release.gong("judge runs/latest")
     shutil.rmtree(release.folder / "runs/latest/virtual-time")
+
+
+def suspended(release):
+    """Stop gong for a second while the leader is down, so that the failover includes a gap."""
+    options = "--nodes=3 --clients=2 --keys=2 --rate=15 --time-limit=8 --seed=1"
+    with release.start("gong", "run", "--faults=kill-leader", *options.split()) as gong:
+        histories = partial(release.folder.glob, "runs/kv-*/history.jsonl")
+        while not any('"f":"kill"' in each.read_text() for each in histories()):
+            assert gong.poll() is None
+            time.sleep(0.01)
+        gong.send_signal(signal.SIGSTOP)
+        time.sleep(1)
+        gong.send_signal(signal.SIGCONT)
+    assert gong.returncode == 0
 
 
 def transactions(release):
@@ -280,6 +296,7 @@ SAMPLES = {
     "entries": entries,
     "local_proofs": local_proofs,
     "observations": observations,
+    "suspended": suspended,
     "storm": partial(observations, load="--rate=10 --time-limit=15 --faults=storm"),
     "timetable": partial(
         observations, load="--rate=15 --time-limit=6 --faults=kill-leader --fault-interval=3"
