@@ -206,7 +206,9 @@ def test_a_stored_failover_keeps_its_times(sample):
     (run,) = runs_in(sample)
     stored = json.loads((run.path / "result.json").read_text()).get("failovers", [])
     failovers = run.read_result().failovers
-    assert list(lost_values(stored, json.loads(msgspec.json.encode(failovers)))) == []
+    # The upgrade of an earlier result fills in times that were null.
+    known = [{name: each[name] for name in each if each[name] is not None} for each in stored]
+    assert list(lost_values(known, json.loads(msgspec.json.encode(failovers)))) == []
     timeline = Timeline(load(run.history))
     for each in failovers:
         start = timeline.faults[each.number].start
