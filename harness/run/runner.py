@@ -14,6 +14,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from math import inf
+from traceback import format_exception
 from typing import Any, Final
 
 import trio
@@ -358,6 +359,9 @@ class _Run:
 
     async def _load_with_faults(self) -> None:
         await self._testbed.sync_disks()
+        if not self._options.virtual_time:
+            # The first traceback imports a large module, which would delay the first failover.
+            format_exception(Exception())
         self._progress.phase = "loading"
         self._progress.started_at = trio.current_time()
         try:
