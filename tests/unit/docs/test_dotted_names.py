@@ -32,6 +32,7 @@ def unresolved(names):
 def test_the_names_of_the_manual_resolve():
     pages = [ROOT / "README.md", *ROOT.glob("docs/**/*.md")]
     text = "".join(page.read_text() for page in pages)
+    text = re.sub(r"<!-- table: .*", "", text)  # readers do not see these directives
     names = sorted(set(re.findall(r"(?<![\w./-])gong(?:\.\w+)+", text)))
     assert "gong.node.errors.Removed" in names
     assert unresolved([*names, "gong.node.absent"]) == ["gong.node.absent"]
