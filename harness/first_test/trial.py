@@ -293,8 +293,8 @@ async def _about_failed_overwrites(probe: Probe, acknowledged: Sequence[Exchange
             "also replace a value, as an upsert does."
         )
     return (
-        f"{node.name} took writes at first, and then none, not even of a new key. gong had injected "
-        "no fault, so the server hangs or has lost its leader by itself.\n"
+        f"{node.name} took writes at first, and then none, not even of a new key. gong had "
+        "injected no fault, so the server hangs or has lost its leader by itself.\n"
         f"The log of {node.name}: {probe.cluster.last_words(node.number)}"
     )
 
