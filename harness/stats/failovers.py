@@ -23,8 +23,8 @@ _MEANINGS: Final = (
     (
         "service",
         (
-            "The time from the fault's start until writes were served again. The outage of writes can "
-            "be shorter, because it begins only with a write that waits or fails."
+            "The time from the fault's start until writes were served again. The outage of writes "
+            "can be shorter, because it begins only with a write that waits or fails."
         ),
     ),
     ("rejoin", "The time from the healing until the old leader was a working follower."),
@@ -86,7 +86,8 @@ def _reasons(failovers: Sequence[Failover]) -> Iterator[str]:
         yield f"At {', '.join(times)}: {status}, because {reason}."
     gaps_s = {each.start_s: each.gap_s for each in failovers if round(each.gap_s, 2)}
     for start_s, gap_s in gaps_s.items():
-        yield f"At {start_s:.1f} s: gong itself did not run for {seconds_text(gap_s)} s of that time."
+        gap = seconds_text(gap_s)
+        yield f"At {start_s:.1f} s: gong itself did not run for {gap} s of that time."
 
 
 def _results(failover: Failover) -> list[str]:
