@@ -69,6 +69,7 @@ MAY_NAME_ACTIONS = (
     "maelstrom/diagram.py",
 )
 HOMONYMS = {
+    "run/phases/spare_writes.py": {"partition"},
     "faults/plan.py": {*CALL_ACTIONS},
     "faults/coverage/calls.py": {"pause-caller", "calls"},
     "report/page.py": {"calls"},

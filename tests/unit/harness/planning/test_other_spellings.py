@@ -56,6 +56,7 @@ def test_the_files_of_a_run_keep_their_keys(tmp_path):
 def test_a_stored_failure_keeps_its_keys(tmp_path):
     options = {**GIVEN, "settings": (), "virtual_time": True}
     origin = Origin(test="store", faults=None, settings={}, has_isolation=False)
-    path = store_failure(tmp_path, Scenario(anomaly="stuck", options=options, steps=()), origin)
+    scenario = Scenario(anomaly="stuck", options=options, steps=())
+    path = store_failure(tmp_path, scenario, origin, tmp_path / "run")
     assert is_stored_in(json.loads(path.read_text())["options"])
     assert read_failures(tmp_path)[path].options == GIVEN | {"faults": ["kill"]}
