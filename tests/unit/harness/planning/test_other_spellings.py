@@ -57,6 +57,8 @@ def test_a_stored_failure_keeps_its_keys(tmp_path):
     options = {**GIVEN, "settings": (), "virtual_time": True}
     origin = Origin(test="store", faults=None, settings={}, has_isolation=False)
     scenario = Scenario(anomaly="stuck", options=options, steps=())
-    path = store_failure(tmp_path, scenario, origin, tmp_path / "run")
+    (run := tmp_path / "run").mkdir()
+    (run / "result.json").write_text('{"outcome": "failed"}')
+    path = store_failure(tmp_path, scenario, origin, run)
     assert is_stored_in(json.loads(path.read_text())["options"])
     assert read_failures(tmp_path)[path].options == GIVEN | {"faults": ["kill"]}
