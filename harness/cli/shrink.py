@@ -157,7 +157,7 @@ def summary(result: Mapping[str, Any]) -> str:
             ]
         )
     rate = f"in {result['failures']} of {count_of(result['measured'], 'fresh attempt')}"
-    fingerprint = result.get("fingerprint")
+    fingerprint, lowered = result.get("fingerprint"), result.get("lowered_rate")
     faults = map(_fault, result["smallest"]["faults"])
     if is_exact := "identical" in result:
         replays = count_of(result["measured"], "replay")
@@ -170,6 +170,7 @@ def summary(result: Mapping[str, Any]) -> str:
             *_row("failure", None if fingerprint == result["anomaly"] else fingerprint),
             f"  original     {size_of(result['original'])}",
             *([f"  removed      {_removed(result)}"] if is_exact else []),
+            *_row("load", lowered and f"lowered to {lowered:g} requests per second"),
             *_row("fails", rate if result["measured"] else None if is_exact else _UNMEASURED),
             *_row("recurs", _recurrence(result) if is_exact else None),
             f"  search       {attempts}; {_ENDINGS[result['stopped_by']]}",

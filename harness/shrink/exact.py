@@ -26,6 +26,7 @@ from gong.harness.errors import InputError
 from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.formatting.plurals import times
 from gong.harness.formatting.text import visible
+from gong.harness.planning.options import PartialOptions
 from gong.harness.report import write_run_report
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import (
@@ -39,6 +40,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.exact_search import ExactSearch
+from gong.harness.shrink.lighter import lighter_load
 from gong.harness.shrink.needs import mark_as_smallest
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay, all_at_once, replay
@@ -57,6 +59,8 @@ busy machine. A candidate that is costlier is of no use, and one that hangs woul
 _RESERVED_RUNS, _RESERVE_MAX = 25, 0.3
 """The cost of so many runs, but at most this share of the budget, is left for replaying the result and
 for measuring its recurrence. The runs of that measurement have the full load."""
+_RESERVE_FOR_ONE_MAX: Final = 0.5
+"""So much may be left for a single such run. If that fails, a check needs 5 runs instead of 19."""
 _REPLAYS, _COSTLY = 2, 0.05
 """The result is replayed so often by default, unless a run takes this share of the budget. The rest is
 then better spent on its recurrence, which can save the check of a fix a dozen runs."""
@@ -77,6 +81,9 @@ class ExactShrinking:
     show_progress: Callable[[str], None]
     _attempts: list[Attempt] = field(default_factory=list)
     _original: Parts | None = None
+    _lighter: Path | None = None
+    """A replay at a lower rate that has failed too. The candidates are then made from it."""
+    _lowered_rate: float | None = None
     _search: ExactSearch | None = None
     _replays: list[RunResult] = field(default_factory=list)
     _difference: str | None = None
@@ -96,6 +103,7 @@ class ExactShrinking:
     def shrink(self, *, schedules: int, replays: int | None, uses_budget: bool) -> dict[str, Any]:
         """Return the fields of `gong shrink --json` that describe the search."""
         trio.run(partial(self._until_interrupted, schedules, replays, uses_budget=uses_budget))
+        self._lighter = None  # no further candidate needs its directory
         self._remove_others()
         self._mark_as_shrunk()
         for each in (*self._others, *([self._search.failure] if self._search else ())):
@@ -138,8 +146,16 @@ class ExactShrinking:
             self._search.stopped_by = "budget"
 
     async def _begin(self, schedules: int) -> ExactSearch | None:
-        """Reproduce the failure, at once with an earlier end if possible. That saves the longest run."""
+        """Reproduce the failure, at once with less load or an earlier end. That saves the longest run."""
         stored = self._stored_parts()
+        if stored and (options := lighter_load(stored)):
+            self.show_progress(f"trying it at only {options['rate']:g} requests per second")
+            began = trio.current_time()
+            attempt, parts = await self._perform(None, options)
+            if parts is not None:
+                self._original, self._lighter = stored, Path(str(attempt.run))
+                self._lowered_rate = options["rate"]
+                return self._search_from(attempt, parts, began, schedules)
         cuts = [*stored.cuts()][:1] if stored else []
         for changes in (*(stored.without(cut) for cut in cuts if stored), None):
             began = trio.current_time()
@@ -147,19 +163,24 @@ class ExactShrinking:
             if parts is None:
                 continue
             self._original = parts if changes is None else stored
-            self._limit_s = max(_COST_MIN_S, _COST_FACTOR * (trio.current_time() - began))
-            search = ExactSearch(
-                perform=self._perform,
-                best=parts,
-                failure=attempt,
-                schedules_max=schedules,
-                jobs=self.jobs,
-                on_accepted=self._remove_others,
-            )
+            search = self._search_from(attempt, parts, began, schedules)
             for cut in cuts if changes is None else ():
                 search.reject(cut)
             return search
         return None
+
+    def _search_from(
+        self, attempt: Attempt, parts: Parts, began: float, schedules: int
+    ) -> ExactSearch:
+        self._limit_s = max(_COST_MIN_S, _COST_FACTOR * (trio.current_time() - began))
+        return ExactSearch(
+            perform=self._perform,
+            best=parts,
+            failure=attempt,
+            schedules_max=schedules,
+            jobs=self.jobs,
+            on_accepted=self._remove_others,
+        )
 
     def _stored_parts(self) -> Parts | None:
         """Return what the given run consisted of, unless only its replay can show that."""
@@ -177,22 +198,26 @@ class ExactShrinking:
 
     def _reserve(self) -> float:
         """A reserve that is too small for one run with the full load would be wasted."""
-        is_useful = 2 * self._cost < _RESERVE_MAX
-        return min(_RESERVED_RUNS * self._cost, _RESERVE_MAX) if is_useful else 0.0
+        if (for_one := 2 * self._cost) > _RESERVE_FOR_ONE_MAX:
+            return 0.0
+        return max(for_one, min(_RESERVED_RUNS * self._cost, _RESERVE_MAX))
 
-    async def _perform(self, changes: Changes | None) -> tuple[Attempt, Parts | None]:
+    async def _perform(
+        self, changes: Changes | None, options: PartialOptions | None = None
+    ) -> tuple[Attempt, Parts | None]:
         before = self.budget.used
         too_long = Finding(Level.INCOMPLETE, "it took too long", kind=Kind.CUT_SHORT)
         replayed = Replay(RunResult.of_finding(too_long), None)
         with trio.move_on_after(self._limit_s) as limit:
-            replayed = await replay(self.run, changes, self.directory)
+            replayed = await replay(self._lighter or self.run, changes, self.directory, options)
         self._has_stopped_any |= limit.cancelled_caught
         attempt, result = Attempt.of(replayed.result), replayed.result
         self._attempts.append(attempt)
         self.budget.meter.add_run(result.cpu_s)
         self._costs[attempt.run] = self.budget.used - before
-        self._has_replayed |= changes is None
-        if changes is None and result.virtual_time is not None:
+        is_unchanged = changes is None and options is None
+        self._has_replayed |= is_unchanged
+        if is_unchanged and result.virtual_time is not None:
             self._difference = result.virtual_time.difference
         if replayed.path is not None and attempt.fails_like(self.failure):
             parts = read_parts(replayed.path, result, self.standing, self.topology)
@@ -222,6 +247,8 @@ class ExactShrinking:
     def _remove_others(self) -> None:
         best = [self._search.failure] if self._search else []
         kept = {Path(str(each.run)).name for each in (*best, *self._others)}
+        if self._lighter:
+            kept.add(self._lighter.name)
         for path in self.directory.iterdir():
             if path.is_symlink():
                 path.unlink()
@@ -242,6 +269,7 @@ class ExactShrinking:
             "anomaly": (search.failure if search else self.failure).anomaly,
             "original": self._original and _size(self._original),
             "smallest": search and _size(search.best),
+            "lowered_rate": self._lowered_rate,
             "failures": failures,
             "measured": len(replays),
             "rate": failures / len(replays) if replays else None,

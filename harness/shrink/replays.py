@@ -12,6 +12,7 @@ import msgspec
 import trio
 
 from gong.harness.errors import InputError
+from gong.harness.planning.options import PartialOptions
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import Changes
@@ -54,9 +55,12 @@ def require_virtual_time(run: Path, command: str) -> None:
         )
 
 
-async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:
-    """Replay a run under `out`, without a report. `changes` replace those that it has."""
-    result = await run_in_child(Job(replay=run, changes=changes, report="never"), out)
+async def replay(
+    run: Path, changes: Changes | None, out: Path, options: PartialOptions | None = None
+) -> Replay:
+    """Replay a run under `out`, without a report. `changes` or `options` replace those that it has."""
+    job = Job(replay=run, changes=changes, options=options or {}, report="never")
+    result = await run_in_child(job, out)
     await trio.Path(out / "latest").unlink(missing_ok=True)
     return Replay(result, None if result.run is None else Path(result.run))
 
