@@ -1,5 +1,6 @@
 """Name the command that follows a search or the check of a fix, with the options that the user gave."""
 
+import os
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -9,6 +10,7 @@ from gong.findings import Kind
 from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.diagnosis.next_step import to_check
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.run.stored.secret_settings import masked
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.search.retries import Retry
@@ -33,7 +35,7 @@ class CommandLine:
         if result.outcome == "failed":
             if checked and checked.has_recurred:
                 return to_check(checked.source, checked.recurrence)
-            return result.next
+            return _check_of_stored_run(tally) or result.next
         if any(masked(each) != each for each in self.settings):  # results are stored and shared
             return None
         if result.outcome == "passed":
@@ -81,3 +83,14 @@ class CommandLine:
                 kept.append(word)
         added = (word for pair in values.items() for word in pair)
         return shlex.join([*kept, *added, *self.arguments[end:]])
+
+
+def _check_of_stored_run(tally: Tally) -> str | None:
+    """Return the check of the shrunk run behind a stored failure that has recurred, if that run applies.
+
+    Unlike the run that has just failed, it knows its recurrence and the run from which it was shrunk.
+    """
+    retry = tally.failures[0].retry if tally.failures else None
+    if not (retry and retry.has_recurred and retry.first and (run := retry.first.replay)):
+        return None
+    return to_check(os.path.relpath(run.resolve()), retry.recurrence) if is_shrunk(run) else None

@@ -5,7 +5,7 @@ from typing import Final
 
 from gong.harness.diagnosis.recurrence import OVERTIME_RUNS_MAX, RUNS_MIN
 from gong.harness.formatting.plurals import count_of
-from gong.harness.search.retries import Retry
+from gong.harness.search.retries import REQUIRED_SHARE, Retry
 
 _MARGIN: Final = 2
 """A suggested limit is this multiple of the estimate, because some runs miss the steps."""
@@ -22,9 +22,14 @@ def announcement(checked: Retry, *, limit_s: float, cpu_limit_s: float, jobs: in
     if not (cpu_s or real_s):
         return f"{text}. The first run will show what they cost"
     text += f". That takes about {_cost(checked)}"
+    if checked.scenario.effects:
+        text += " (more if some runs have no change of leader)"
     seconds = (real_s or cpu_s) / jobs
-    if cpu_s > cpu_limit_s:
+    cpu_max_s = cpu_limit_s * (1 if checked.reached_min > OVERTIME_RUNS_MAX else REQUIRED_SHARE)
+    if cpu_s > cpu_max_s:
         return f"{text}, which exceeds its limit; to let it finish, pass --cpu {_limit(cpu_s)}"
+    if cpu_s > cpu_limit_s:
+        return f"{text}, so the check may exceed its limit, up to {cpu_max_s:g} CPU s"
     if seconds <= limit_s:
         return f"{text}. Unless a run fails, the check then goes on until its limit"
     if checked.reached_min > OVERTIME_RUNS_MAX:
@@ -56,7 +61,10 @@ def _left(checked: Retry) -> list[tuple[Retry, int]]:
 
 def _rest(checked: Retry) -> tuple[float, float]:
     """Return the CPU time of the runs that are left, and their length if they are in real time."""
-    left = _left(checked)
+    left = [
+        (each, runs * (each.runs_per_reach if each is checked else 1))
+        for each, runs in _left(checked)
+    ]
     return (
         sum(runs * (each.run_cpu_s or checked.run_cpu_s) for each, runs in left),
         sum(runs * each.real_s for each, runs in left),

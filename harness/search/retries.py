@@ -17,6 +17,9 @@ from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.search.replacements import Replacements
 from gong.harness.search.scenario import Attempt, Scenario, job_with_same_kinds, reached_by
 
+REQUIRED_SHARE: Final = 2.0
+"""A search may use this multiple of its limits for its stored failures and named faults. The check
+of a fix may use this multiple of its CPU time for the runs that it needs."""
 _RUNS_PER_REACH: Final = 3
 """A check whose time is up goes on for this many runs for each one that has to reach the steps."""
 _STORED_RUNS_MIN: Final = 6
@@ -172,6 +175,11 @@ class Retry:
         if self._cpu_s:
             return self._cpu_s / self.outcomes.total()
         return self.recurrence.run_cpu_s or self.stored_cpu_s
+
+    @property
+    def runs_per_reach(self) -> float:
+        """How many runs it takes until one counts. That is 1 as long as none has missed the steps."""
+        return (self.outcomes.total() + 1) / (self.times_reached + 1)
 
     @property
     def passes(self) -> int:

@@ -35,7 +35,7 @@ from gong.harness.search.gaps import gap, hint, with_gaps
 from gong.harness.search.next_command import CommandLine
 from gong.harness.search.planning import Trial
 from gong.harness.search.record.recorder import Recorder, recording
-from gong.harness.search.retries import Retry
+from gong.harness.search.retries import REQUIRED_SHARE, Retry
 from gong.harness.search.rounds.obligation import Measure
 from gong.harness.search.scenario import scenario_of
 from gong.harness.search.stored import store_failure
@@ -54,8 +54,6 @@ _STORED_SHARE: Final = 0.5
 """Stored failures get at most this share of the time, but at least one run each."""
 _COSTLY_SHARE: Final = 1.25
 """If the start is costly, the runs in progress may go on until this multiple of the limits."""
-_REQUIRED_SHARE: Final = 2.0
-"""A search may use this multiple of its limits for its stored failures and named faults."""
 _TOKEN_LIMIT_S: Final = 1.0
 """No run fits into this much real time, so such a limit asks for just the required runs."""
 _MARK: Final = ".awaited-"
@@ -319,7 +317,7 @@ class Search:
         # A check of a fix has a bounded number of runs, which are like one that has finished.
         if self.checked or tally.limit_s <= _TOKEN_LIMIT_S:
             elapsed_s = 0.0
-        return tally.used_share(elapsed_s) >= (_REQUIRED_SHARE if tally.runs else 1)
+        return tally.used_share(elapsed_s) >= (REQUIRED_SHARE if tally.runs else 1)
 
     def _has_required_runs(self) -> bool:
         """Return whether each stored failure and each named fault has had a run, and one was new."""

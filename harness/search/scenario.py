@@ -38,6 +38,9 @@ _SKIP_MAX: Final = 8
 """Few servers make more file operations for one write."""
 _LATE_S: Final = 0.05
 """The times of a fault in the result and in the history may differ by this much."""
+_OF_ALL_NODES: Final = frozenset({"kill-all", "power-cut-all"})
+"""These faults always force an election. Whether the old leader wins it is as much a part of the schedule
+as any other race, so a check does not discard the runs in which it does. That would double its cost."""
 _OF_ONE_RUN: Final = frozenset({"seed", "time_limit_s", "clients", "keys", "rate", "overlap"})
 """A search chooses these options for each run, to suit its faults."""
 
@@ -78,7 +81,7 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def effects(self) -> list[str]:
         """The goals that are no steps, but what those have caused."""
-        return [*map(_failover, self.failovers)]
+        return [_failover(kind) for kind in self.failovers if kind not in _OF_ALL_NODES]
 
     def without(self, goals: Collection[str]) -> Scenario:
         """Return the scenario without the steps that wait for these events."""

@@ -1,6 +1,7 @@
 """Stored failures, the check of a fix and `--keep-going`, with runs that are only prepared."""
 
 import json
+import os
 import re
 import shutil
 from dataclasses import replace
@@ -604,7 +605,9 @@ def test_the_state_of_a_version_manager_is_no_difference(search, monkeypatch):
     [
         (RELIABLE, "--cpu=900", "needs 4 runs. That takes about 20 CPU s, so the check may exceed"),
         (Recurrence(failed=3, run_cpu_s=1), "--cpu=900", "about 4 CPU s. Unless a run fails"),
-        (RELIABLE, "--cpu=19", "to let it finish, pass --cpu 1m"),
+        (RELIABLE, "--cpu=19", "may exceed its limit, up to 38 CPU s"),
+        (Recurrence(failed=3, run_cpu_s=15), "--cpu=19", "to let it finish, pass --cpu 2m"),
+        (Recurrence(passed=20), "--cpu=30m", "to let it finish, pass --cpu 67m"),
         (Recurrence(passed=20), "--cpu=1h", "33 CPU min, which exceeds its time; to let it finish"),
     ],
 )
@@ -620,7 +623,31 @@ def test_the_progress_of_a_check_counts_only_the_runs_that_it_needs():
     for outcome in ("passed", "undecided"):
         retry.add(RunResult(outcome=outcome, cpu_s=3))
     line = Tally(first_seed=1, limit_s=60).progress_line(9, checked=retry)
-    assert line.startswith("checking the fix, 9 of 60 s: 1 of 8 required runs, about 21 CPU s")
+    assert line.startswith("checking the fix, 9 of 60 s: 1 of 8 required runs, about 26 CPU s")
+
+
+@pytest.mark.parametrize(
+    ("kind", "counts"), [("kill", False), ("kill-all", True), ("power-cut-all", True)]
+)
+def test_the_old_leader_may_win_again_only_after_a_restart_of_all_nodes(kind, counts):
+    steps = (PlannedFault(kind=kind, start_s=1, length_s=1),)
+    retry = Retry(Path(), Scenario(anomaly="stuck", options={}, steps=steps, failovers=(kind,)))
+    retry.add(RunResult.of(PASSED | {"faults": {kind: 1}}))
+    assert retry.times_reached == counts
+
+
+@pytest.mark.parametrize("shrunk_from", ["3 faults", None])
+def test_a_stored_failure_that_recurs_leads_to_the_check_of_its_shrunk_run(tmp_path, shrunk_from):
+    run = tmp_path / "runs/small"
+    (run / CHANGES).parent.mkdir(parents=True)
+    (run / CHANGES).write_bytes(msgspec.json.encode(Changes(shrunk_from=shrunk_from)))
+    scenario = Scenario(anomaly="broken assertion", subject="a", options={}, steps=())
+    retry = Retry(Path("failures/a.json"), scenario, first=Job(replay=run))
+    tally, result = Tally(first_seed=1, limit_s=60), RunResult.of(failed() | {"next": "its own"})
+    tally.add(result, retry, 1)
+    command = CommandLine(arguments=["search"]).after(result, tally, None, lacks_time=False)
+    check = f"gong replay {os.path.relpath(run)} --search 2m"
+    assert command == (check if shrunk_from else "its own")
 
 
 @pytest.mark.parametrize(("count", "tries"), [(5, 3), (12, 4)])
