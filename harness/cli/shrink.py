@@ -128,7 +128,8 @@ def command(
             jobs=jobs or processors(),
             show_progress=partial(echo, err=True),
         )
-    if recurrence.runs:
+    # Even a run that does not count shows the cost of the full load, which the shrunk run lacks.
+    if recurrence.runs or recurrence.run_cpu_s:
         store_recurrence(Path(path), recurrence)
         result["next"] = to_check(path, recurrence)
     result["recurrence"] = msgspec.to_builtins(recurrence) if recurrence.runs else None

@@ -7,8 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from gong.findings import Finding
+from gong.harness.cli import shrink as cli
+from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import Changes, Sent
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import REPLICAS
 from gong.harness.shrink import exact
 from gong.harness.shrink.lighter import lighter_load
@@ -16,6 +19,7 @@ from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.workers.budget import Budget
+from tests.support.command_line import caller
 
 FAILED = RunResult(outcome="failed", findings=[Finding(level="failure", kind="server exited")])
 
@@ -86,3 +90,16 @@ async def test_candidates_come_from_the_lighter_run_if_that_fails(
 @pytest.mark.parametrize(("cost", "reserve"), [(0.004, 0.1), (0.1, 0.3), (0.2, 0.4), (0.3, 0)])
 def test_a_costly_run_leaves_enough_to_measure_its_recurrence_once(cost, reserve):
     assert exact.ExactShrinking._reserve(SimpleNamespace(_cost=cost)) == pytest.approx(reserve)
+
+
+@pytest.mark.medium
+def test_the_cost_of_the_full_load_is_kept_even_if_no_run_counts(tmp_path, monkeypatch, capsys):
+    run, measured = RunDirectory(tmp_path), Recurrence(run_cpu_s=6.0)
+    run.virtual_inputs.parent.mkdir()
+    run.virtual_inputs.touch()
+    run.write_result(FAILED)
+    found = {"shrunk": str(tmp_path), "stopped_by": "budget", "reproduced": True}
+    monkeypatch.setattr(cli, "shrink", lambda *_, **__: found)
+    monkeypatch.setattr(cli, "measure_recurrence", lambda *_, **__: measured)
+    assert caller(capsys)("shrink", tmp_path, "--json").code == 1
+    assert run.read_result().recurrence == measured
