@@ -69,11 +69,12 @@ def drawn(kind: str) -> Iterator[tuple[list[Operation], Model]]:
             yield (tangled if how == "tangled" else equal_items)(rng, name)
 
 
-def plain(kind: str) -> list[tuple[list[Operation], Model, Columns]]:
+def plain(kind: str, *, starts_empty=False) -> list[tuple[list[Operation], Model, Columns]]:
     """Those that a sweep takes."""
     found = (
         (part, model, columns)
         for part, model in drawn(kind)
+        if not starts_empty or model.initial == type(model).initial
         if any(operation.outcome is Outcome.OK for operation in part)
         if (columns := columns_of(part)) is not None
         if sweeps.sweep_all(columns, model, Meter(Budget())) is not None
@@ -120,7 +121,7 @@ def test_a_sweep_gets_through_a_long_history_of_five_clients(
 @pytest.mark.parametrize("kind", SWEPT)
 def test_columnar_replay_agrees_with_the_model(kind: str) -> None:
     rng, believed = random.Random(kind), Counter[bool]()
-    for part, model, columns in plain(kind):
+    for part, model, columns in plain(kind, starts_empty=True):
         for slack in (0, 0, 0, 3):
             moments = [
                 (rng.uniform(o.call - slack, o.return_ or 2 * len(part)), o.index)

@@ -283,8 +283,10 @@ def test_a_class_that_is_split_gets_the_verdict_of_brute_force(bundle, is_live, 
     monkeypatch.setattr(split, "_BUNDLE", bundle)
     monkeypatch.setattr(nearby, "_SUSPECT_MIN", 0 if bundle > 1 else 50)
     monkeypatch.setattr(split.Split, "run", lambda *given: splits.append(0) or run(*given))
-    if not is_live:
-        monkeypatch.setattr(split.LiveSearch, "run", lambda *_: None)
+    live = split.LiveSearch.run  # it would decide these small histories before any split
+    monkeypatch.setattr(
+        split.LiveSearch, "run", lambda *given: live(*given) if is_live and splits else None
+    )
     for seed in range(1000 * bundle + is_live, 1000 * bundle + 500, 2):
         splits.clear()
         # Some of the classes fail in some orders, or have results that gong refuses as ambiguous.
