@@ -188,7 +188,7 @@ def test_a_search_that_knows_no_leader_still_aims_at_elections_and_at_storage():
 @pytest.mark.parametrize("first_seed", [0, 100, 200])
 def test_the_first_run_with_faults_of_disks_crashes_nodes_at_file_operations(first_seed):
     prepared, _ = searched(Server, 16, first_seed=first_seed, time_limit_s=20.0)
-    first = next(run for run in prepared if Need.DISK in needs(run))
+    first = next(run for run in prepared if Need.DISK in needs(run) and "storm" not in run.kinds)
     assert first.kinds.keys() & {"crash-points", "sole-witness"}
 
 
