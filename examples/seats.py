@@ -103,4 +103,4 @@ test = gong.Test(
     rate=300,
     time_limit_s=15,
 )
-redis = replace(test, system=Redis)
+redis = replace(test, system=Redis, faults=["kill-all"])

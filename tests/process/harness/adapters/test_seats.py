@@ -33,7 +33,7 @@ def delayed(method):
 
 
 @pytest.mark.parametrize(("name", "outcome"), [("test", "passed"), ("redis", "failed")])
-def test_leader_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, name, outcome):
+def test_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, name, outcome):
     example = run_path(str(EXAMPLE))
     test = example[name]
     if missing := test.system().missing():
@@ -44,7 +44,7 @@ def test_leader_kills_lose_bookings_in_redis_but_not_in_etcd(tmp_path, capsys, n
     test = replace(test, clients=20, time_limit_s=12, fault_interval_s=2)
     finished = gong.run(test, out=tmp_path)
     assert finished.outcome == outcome, finished
-    assert finished.result["faults"]["kill-leader"]
+    assert finished.result["faults"][test.faults[0]]
     assert finished.result["assumptions"]["trust_stamps"]
 
     history, certificate = str(finished.path / "history.jsonl"), str(tmp_path / "certificate.json")

@@ -127,17 +127,17 @@ def load(context):
     return gong.Request("book", value=[seat, f"n{context.random.getrandbits(60)}"])
 
 workload = gong.Workload(load, model=Seats)
-test = gong.Test(system=Sentinel, workload=workload, faults=["kill-leader"], clients=8, rate=500, time_limit_s=12)
+test = gong.Test(system=Sentinel, workload=workload, faults=["pause-leader"], clients=8, rate=500, time_limit_s=12)
 """
 
 
-def test_a_marked_class_convicts_a_cluster_that_loses_writes_when_its_leader_is_killed(tmp_path):
+def test_a_marked_class_convicts_a_cluster_that_loses_writes_when_its_leader_is_paused(tmp_path):
     (tmp_path / "seats.py").write_text(CLUSTER)
-    run = run_gong(tmp_path, "run", "seats.py", "--nemesis-interval", "3", "--json")
+    run = run_gong(tmp_path, "run", "seats.py", "--json")
     assert run.returncode == 1, run.stderr
     result = json.loads(run.stdout)
     assert result["verdict"] == "not-linearizable"
-    assert result["faults"]["kill-leader"] >= 1
+    assert result["faults"]["pause-leader"] >= 1
     history = tmp_path / result["run"] / "history.jsonl"
     checked = run_gong(tmp_path, "check", history, "--model", "seats.py:Seats", "--json")
     assert json.loads(checked.stdout)["counterexample"]["confirmed"]
