@@ -22,10 +22,11 @@ from msgspec import structs
 lazy from gong.checker.errors import StepError
 lazy from gong.checker.limits import watched
 lazy from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
-lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.values import Wrapped
 lazy from gong.history import Operation
 lazy from gong.history.event import Stamp
+lazy from gong.history.operation import READS
 
 Shard = int | str
 
@@ -55,7 +56,9 @@ class Visibility:
     def shows(self, update: Operation, before: State, after: State) -> bool:
         """Whether the change from `before` to `after` needs a number of its own."""
         if is_built_in(self._model):
-            return True
+            # A get or a refused cas may reveal the version of a write whose outcome is unknown.
+            only_reveals = update.f in READS or update.is_mismatch
+            return not (only_reveals and traits_of(self._model).has_versions)
         if (name := (update.index, before, after)) not in self._known:
             at, model = self._positions[update.index], self._model
             near = (

@@ -14,7 +14,7 @@ lazy from gong.checker.linearizability.facts.transitions import Transitions
 lazy from gong.checker.linearizability.search.partition import listed_parts
 lazy from gong.checker.linearizability.witness import merge
 lazy from gong.checker.model import Model
-lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.stamps import Regression, Visibility, batching_shards, first_regression
 lazy from gong.checker.verdict import Counterexample, Statistics
 lazy from gong.history import Operation
@@ -62,7 +62,7 @@ class FactCheck:
             if (
                 has_order is False
                 and search.has_assumed_visibility
-                and not is_built_in(self._model)
+                and (not is_built_in(self._model) or traits_of(self._model).has_versions)
             ):
                 # Observing which changes show takes many steps, so only a violation pays for it.
                 visibility = Visibility(part, self._model)
