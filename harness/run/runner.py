@@ -189,7 +189,8 @@ async def _open_and_run(
                     run.halt_after_alarm()
     except _PROBLEMS as error:
         context.remarks.problem = _message_of(error)
-        context.remarks.problem_kind = kind_of_problem(error)
+        if context.remarks.problem_kind is Kind.CUT_SHORT:  # a watchdog may have named it
+            context.remarks.problem_kind = kind_of_problem(error)
 
 
 def _message_of(error: Exception) -> str:
