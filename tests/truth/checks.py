@@ -118,6 +118,8 @@ class Again:
 
     def certificate(self):
         proof = f"{self.name}.proof"
+        if self.first.json["model"] == "mvcc-kv":
+            return  # it has no certificates
         self.expect_same(self.check(f"--certificate={proof}"))
         if (self.shell.folder / proof).exists():
             verified = self.shell.gong("verify", self.file, proof)
