@@ -207,8 +207,9 @@ class RestOfHistory:
         until = min((each.call_time for each in rewrites), default=inf)
         kept = []
         for each in part:
-            is_cas = each.f == "cas" and each.outcome is not Outcome.FAILED
-            is_cas = is_cas and register.changes(each)
+            is_cas = (
+                each.f == "cas" and each.outcome is not Outcome.FAILED and register.changes(each)
+            )
             found = token(each.value[0]) if is_cas else register.found(each)
             if found != value or not since <= each.call_time < until:
                 kept.append(each)

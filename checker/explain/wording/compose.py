@@ -69,7 +69,8 @@ def wording_of(kind: type[Finding]) -> Callable[[Finding, Timeline], Words]:
 
 def _families() -> Iterator[ModuleType]:
     """The most common come first, so that the others need not be imported."""
-    yield from (search, own_models)
+    yield search
+    yield own_models
     yield registers
     yield from (collections, counters, lists, sequential, sets_and_locks)
 
