@@ -62,13 +62,21 @@ class _WithoutRewriting:
     pytest would compile them anew, to rewrite the assertions in the whole package of a plugin.
     """
 
+    def __init__(self) -> None:
+        self._wanted: set[str] = set()
+        """The modules that are being looked for. Another finder may ask all finders in turn."""
+
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        if not name.startswith("gong."):
+        if not name.startswith("gong.") or name in self._wanted:
             return None
-        others = (it for it in sys.meta_path if it is not self and not hasattr(it, "mark_rewrite"))
-        return next(filter(None, (it.find_spec(name, path, target) for it in others)), None)
+        finders = (it for it in sys.meta_path if not hasattr(it, "mark_rewrite"))
+        self._wanted.add(name)
+        try:
+            return next(filter(None, (it.find_spec(name, path, target) for it in finders)), None)
+        finally:
+            self._wanted.remove(name)
 
 
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:

@@ -404,13 +404,22 @@ def test_a_suite_that_does_not_use_gong_imports_nothing_of_it(pytester: pytest.P
 def test_pytest_does_not_compile_gong_anew(pytester: pytest.Pytester) -> None:
     pytester.makeconftest(
         """
+        import sys
+
         import pytest
 
+        class AskingAllOthers:
+            def find_spec(self, name, path, target=None):
+                others = (it for it in sys.meta_path if it is not self and name == "gong.durations")
+                return next(filter(None, (it.find_spec(name, path, target) for it in others)), None)
+
+        sys.meta_path.insert(0, AskingAllOthers())
         pytest.register_assert_rewrite("gong.history")  # as it does for the package of a plugin
         """
     )
     pytester.makepyfile(
         """
+        import gong.durations
         import gong.history.pairing
 
         def test_it():
