@@ -41,7 +41,8 @@ def _headline(report: FileReport) -> str:
     parts = [report.words.partition("\n")[0]]
     if result.get("is_model_inferred") and result["operations"]:
         parts.append(f"inferred model {result['model']}")
-    return visible("; ".join([*parts, *_findings(result)]))
+    parts += (each for each in _findings(result) if each not in parts[0])
+    return visible("; ".join(parts))
 
 
 def _findings(result: Mapping[str, Any]) -> Iterator[str]:

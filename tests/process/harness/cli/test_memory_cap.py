@@ -9,6 +9,11 @@ import pytest
 pytestmark = pytest.mark.process
 
 
+@pytest.fixture(autouse=True)
+def whole_cap(monkeypatch):
+    monkeypatch.delenv("PYTEST_XDIST_WORKER_COUNT", raising=False)  # the workers would share it
+
+
 def capped(*arguments):
     command = ["sh", "-c", 'ulimit -v 1000000 && exec "$@"', "sh", sys.executable, *arguments]
     return subprocess.run(command, capture_output=True, text=True, check=False)
@@ -31,6 +36,15 @@ def test_an_endless_line_does_not_end_the_check_of_a_store(tmp_path):
     assert done.returncode == 254, done.stderr
     assert "a line is longer than" in done.stdout
     assert "b: linearizable" in done.stdout
+
+
+def test_a_run_that_does_not_fit_into_memory_has_its_reason_once(tmp_path):
+    for name in "ab":
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "history.jsonl").write_bytes(b'[{"value": "%b"}]' % (b"a" * 2**21))
+    done = capped("-m", "gong", "check", tmp_path, "--memory-limit", "1")
+    assert done.returncode == 2, done.stderr
+    assert done.stdout.count("the memory limit of 1 MB was reached") == 2
 
 
 def test_an_endless_line_in_a_backup_is_refused(tmp_path):
