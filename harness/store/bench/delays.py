@@ -77,7 +77,7 @@ def read_delays(path: Path, *, replicas: int, shards: int) -> tuple[Delay, ...]:
                 found[one, other] = Delay(between=(one, other), ms=rule.ms)
     if not found:
         raise DelaysError(
-            f"{path}: no rule matches a link in this cluster (--shards {shards}, --replicas "
+            f"{path}: no rule matches a link in this cluster (--shards {shards}, --nodes "
             f"{replicas})"
         )
     return tuple(found.values())

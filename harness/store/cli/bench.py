@@ -10,7 +10,7 @@ import trio
 
 from gong.clients.ordered import WINDOW_MAX
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.common_options import file_option, single_option
+from gong.harness.cli.common_options import OneSpelling, file_option, single_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.protocols import ProtocolName
 from gong.harness.errors import StartError, as_input_error
@@ -42,7 +42,10 @@ _DEFAULT_DIRECTORIES: Final = (Path("runs"), Path("/var/tmp"))  # noqa: S108 - s
     help="The consensus protocol. With mdl, each client session spans all shards.",
 )
 @click.option(
+    "replicas",
+    "--nodes",
     "--replicas",
+    cls=OneSpelling,
     type=click.IntRange(1, 15),
     default=3,
     show_default=True,

@@ -12,7 +12,7 @@ import click
 import msgspec
 
 from gong.harness.cli import ExitCode
-from gong.harness.cli.common_options import file_option, jobs_option, single_option
+from gong.harness.cli.common_options import OneSpelling, file_option, jobs_option, single_option
 from gong.harness.cli.files import keep_apart
 from gong.harness.cli.numbers import SECONDS, Seeds
 from gong.harness.cli.protocols import ProtocolName
@@ -108,7 +108,10 @@ class _Findings:
     help="Run the first N seeds, or seeds A to B - 1. For example, 17:18 runs only seed 17.",
 )
 @click.option(
+    "replicas",
+    "--nodes",
     "--replicas",
+    cls=OneSpelling,
     type=click.IntRange(1, 15),
     help="The number of replicas.  [default: generated from the seed]",
 )

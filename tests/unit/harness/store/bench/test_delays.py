@@ -121,7 +121,7 @@ def test_a_bad_file_gets_a_clear_error(tmp_path: Path, text: str, said: str) -> 
 def test_a_file_that_slows_nothing_down_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "delays.toml"
     path.write_text('[[delay]]\nbetween = ["leaders", "leaders"]\nms = 1\n')
-    with pytest.raises(DelaysError, match=r"no rule matches .* \(--shards 1, --replicas 3\)"):
+    with pytest.raises(DelaysError, match=r"no rule matches .* \(--shards 1, --nodes 3\)"):
         read_delays(path, replicas=3, shards=1)
     assert read_delays(path, replicas=3, shards=2)
 

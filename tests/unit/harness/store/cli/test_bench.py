@@ -17,7 +17,7 @@ from gong.node.settings import Timing
     ("arguments", "said"),
     [
         (
-            ["--shards", "20", "--replicas", "5"],
+            ["--shards", "20", "--nodes", "5"],
             "--shards: 20 shards with 5 replicas each need 100 replicas; the maximum is 60",
         ),
         (

@@ -70,7 +70,7 @@ def test_the_first_failure_is_reported_with_the_command_that_reproduces_it() -> 
 
 
 def test_the_command_repeats_what_was_asked_for() -> None:
-    arguments = ("--operations", 12, "--replicas", 5, "--mutant", "local-reads")
+    arguments = ("--operations", 12, "--nodes", 5, "--mutant", "local-reads")
     found, _ = as_json("--seeds", "7:9", *arguments, "--no-shrink")
     (failure,) = found["failures"]
     assert failure["repeat"] == (
