@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 lazy from concurrent.futures import Executor
 
-from gong.checker.formal import INITIAL, Initial, as_model
+from gong.checker.formal import INITIAL, as_model
 lazy from gong.checker.budget import Budget
 lazy from gong.checker.check import check
 lazy from gong.checker.input.given import HasOperations
@@ -52,7 +52,7 @@ def assert_linearizable(
     history: Iterable[Operation] | HasOperations,
     model: Model | str,
     *,
-    initial: Value | Initial = INITIAL,
+    initial: Value | INITIAL = INITIAL,
     engine: str = "auto",
     budget: Budget | None = None,
     consistency: str | None = None,

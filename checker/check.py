@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 lazy from concurrent.futures import Executor
 
-from gong.checker.formal import INITIAL, Initial, case_of, verdict_on
+from gong.checker.formal import INITIAL, case_of, verdict_on
 lazy from gong.bugs import noting_bugs
 lazy from gong.checker.budget import Budget
 lazy from gong.checker.input.given import HasOperations
@@ -18,7 +18,7 @@ def check(
     history: Iterable[Operation] | HasOperations,
     model: Model | str,
     *,
-    initial: Value | Initial = INITIAL,
+    initial: Value | INITIAL = INITIAL,
     engine: str = "auto",
     budget: Budget | None = None,
     consistency: str | None = None,

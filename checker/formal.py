@@ -35,11 +35,8 @@ ENGINES: Final = ("auto", NATIVE, REFERENCE)
 CONSISTENCIES: Final = Model.guarantees
 
 
-class Initial:
-    """Stands for the model's own initial state, because None is a valid initial value."""
-
-
-INITIAL: Final = Initial()
+INITIAL = sentinel("INITIAL")
+"""Stands for the model's own initial state, because None is a valid initial value."""
 
 
 def check(
@@ -55,7 +52,7 @@ def case_of(
     history: Iterable[Operation] | HasOperations,
     model: Model | str,
     *,
-    initial: Value | Initial = INITIAL,
+    initial: Value | INITIAL = INITIAL,
     engine: str = "auto",
     budget: Budget | None = None,
     consistency: str | None = None,
@@ -71,7 +68,7 @@ def case_of(
     model = as_model(model)
     validate_arguments(history, model)
     validate_budget(budget)
-    if not isinstance(initial, Initial):
+    if initial is not INITIAL:
         model = model.with_initial(initial)
     given, unread = as_history(history)
     given = with_keys_for(given, model)

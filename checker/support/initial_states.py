@@ -12,7 +12,7 @@ lazy from gong.checker.values import Token, Value, token
 
 _SCALARS: Final = (bool, int, float, str, type(None))
 
-_ANY: Final = object()
+_ANY = sentinel("_ANY")
 """The example for the elements of a collection that starts empty."""
 
 

@@ -26,7 +26,7 @@ lazy from gong.checker.verifier.items import Item
 
 _RIVALS_PER_WORK: Final = 20
 _KNOWN_MAX: Final = 5_000
-_NEW: Final = object()
+_NEW = sentinel("_NEW")
 
 
 def has_order(

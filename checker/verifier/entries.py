@@ -41,7 +41,7 @@ type Case = tuple[Content, frozenset[int], frozenset[int]]
 Changes = dict[Content, dict[Content, None]]
 """The values that one call can leave in one entry, for each value that it can find."""
 
-_UNSEEN: Final = object()
+_UNSEEN = sentinel("_UNSEEN")
 """In `Changes`, the call overwrites the entry without reading it."""
 
 

@@ -22,7 +22,7 @@ lazy from gong.checker.values import token
 lazy from gong.checker.verifier.items import Item
 
 _READS: Final = ("get", "read")
-_SOME_VALUE: Final = object()
+_SOME_VALUE = sentinel("_SOME_VALUE")
 
 
 class _Fact(NamedTuple):

@@ -23,7 +23,7 @@ from gong.harness.virtual.client_stalls import client_thread, release_threads
 from gong.harness.virtual.usage import as_client
 
 CLOSE_TIMEOUT_S: Final = 1.0
-_ABSENT: Final = object()
+_ABSENT = sentinel("_ABSENT")
 
 
 class TracksOperations:

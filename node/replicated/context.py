@@ -13,7 +13,7 @@ from contextvars import Context, ContextVar, copy_context
 from operator import attrgetter
 from typing import Any, Final
 
-_UNSET: Final = object()
+_UNSET = sentinel("_UNSET")
 
 _settings_of: Final = attrgetter("prec", "rounding", "Emin", "Emax", "capitals", "clamp")
 

@@ -41,7 +41,7 @@ _PARTS: Final[dict[type, Callable[[Any], list[object]]]] = {
     partial: lambda call: [id(call), call.args, call.keywords],
 }
 
-_ABSENT: Final = object()
+_ABSENT = sentinel("_ABSENT")
 
 _Undo = Callable[[], object]
 

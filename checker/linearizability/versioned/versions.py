@@ -23,7 +23,7 @@ lazy from gong.history.operation import READS
 
 VersionedModel = VersionedStore | OffsetLog
 
-ANY: Final = object()
+ANY = sentinel("ANY")
 """The value of a version that is known only because a cas found it."""
 
 

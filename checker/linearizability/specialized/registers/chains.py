@@ -24,7 +24,6 @@ engine with brute force.
 """
 
 from collections.abc import Hashable
-from typing import Final
 
 from msgspec import Struct
 
@@ -46,7 +45,7 @@ lazy from gong.checker.linearizability.specialized.registers.chain_evidence impo
 lazy from gong.checker.model import Model
 lazy from gong.history import Operation
 
-_NONE: Final = object()
+_NONE = sentinel("_NONE")
 """A sentinel for "no value", because null is a valid value."""
 
 

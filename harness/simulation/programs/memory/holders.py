@@ -22,7 +22,7 @@ from typing import Any, Final, Protocol
 
 Image = dict[Any, Any] | list[Any] | set[Any]
 
-_MISSING: Final = object()
+_MISSING = sentinel("_MISSING")
 
 
 class Contents(Sized, Iterable[Any], Protocol):
