@@ -209,7 +209,7 @@ class HubProxies(AddressedProxies):
             return
         if link.is_slow:
             link.affected[Ability.SLOW] += 1
-            link.on_delayed()
+            link.on_delayed(len(packet))
         if link not in self._delayed:
             self._delayed[link] = deque()
             self._nursery.start_soon(self._deliver_delayed, link, target)

@@ -55,7 +55,7 @@ class Moment(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True
     source: Source
     """The kind of event: "log", "leader", "sent", "received", "file", "request", "response", "election"
     for a new leader, "role" for any change of a node's state in the protocol, or "message" for one
-    that a storm has numbered."""
+    that a storm has numbered, or that is large."""
     point: str = ""
     """The name of the event, as `result.json` lists it. By default, any event will do."""
     pattern: str = ""

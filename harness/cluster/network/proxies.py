@@ -26,6 +26,7 @@ from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsola
 from gong.harness.cluster.network.listeners import is_open
 from gong.harness.cluster.network.relay import Link, Port
 from gong.harness.cluster.network.relay_fast_path import Mover, open_mover
+from gong.harness.cluster.network.sizes import Sizes
 from gong.harness.cluster.network.threads import on_trio
 from gong.harness.cluster.network.traffic import Tap
 from gong.harness.streams import stream
@@ -45,9 +46,10 @@ class Proxies(OnLoopback):
             if source != target
         }
         self.taps: list[Tap] = []
+        self.sizes = Sizes()
         for (source, target), link in self._links.items():
             if CLIENTS not in {source, target}:
-                link.on_delayed = partial(self._notify_taps, source, target)
+                link.on_delayed = partial(self._note_delayed, source, target)
         self._ports: dict[tuple[int, int, int], tuple[str, Port]] = {}
         self.calls: Calls | None = None
         self.bypasses = Bypasses()
@@ -127,7 +129,12 @@ class Proxies(OnLoopback):
         self._has_connected.set()
         self._has_connected = trio.Event()
 
-    def _notify_taps(self, source: int, target: int) -> None:
+    def _note_delayed(self, source: int, target: int, size: int) -> None:
+        self.sizes.count(source, target, size)
+        self._announce(source, target, size)
+
+    def _announce(self, source: int, target: int, size: int) -> None:
+        self.sizes.announce(source, target, size)
         for tap in self.taps:
             tap(source, target, "")
 

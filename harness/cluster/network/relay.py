@@ -51,8 +51,8 @@ class Link:
         self.is_cut = False
         self.delay_s = 0.0
         self.jitter_s = 0.0
-        self.on_delayed: Callable[[], None] = lambda: None
-        """Is called for each chunk that the link delays."""
+        self.on_delayed: Callable[[int], None] = lambda _: None
+        """Is called with the size of each chunk that the link delays."""
         self._random = random or Random(0)
         self._has_healed = trio.Event()
 
@@ -373,7 +373,7 @@ class _Direction:
         due = trio.current_time()
         if self._link.is_slow:
             self._link.affected[Ability.SLOW] += 1
-            self._link.on_delayed()
+            self._link.on_delayed(len(data))
             due += self._link.draw_delay_s()
         if self._held:
             due = max(due, self._held[-1][0])  # jitter must not reorder the stream

@@ -8,6 +8,7 @@ see `harness/virtual/native/network/links.hpp`. This process sees no traffic, un
 
 import socket
 import struct
+from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack
 from enum import IntEnum
@@ -27,6 +28,7 @@ from gong.harness.cluster.network.hub import Hub
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.relay import Follow
 from gong.harness.cluster.network.relay_fast_path import Mover
+from gong.harness.cluster.network.sizes import SizeCounts, Sizes
 from gong.harness.cluster.network.threads import on_trio
 from gong.harness.cluster.network.traffic import Tap
 
@@ -35,9 +37,10 @@ _LEVEL: Final = int.from_bytes(b"gong")
 _Order = IntEnum(
     "_Order",
     "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL NAME MOVE PUBLISH DECRYPT FLUSH PASS HAND_OVER "
-    "CREATE_HUB OWN SHARE_LOCALHOST SILENCE END_SILENCE PROBE_HALF_OPEN LIST_HALF_OPEN",
+    "CREATE_HUB OWN SHARE_LOCALHOST SILENCE END_SILENCE PROBE_HALF_OPEN LIST_HALF_OPEN WATCH_SIZES",
     start=0,
 )
+_Request = IntEnum("_Request", "HITS SIZES", start=0)
 _Notice = IntEnum(
     "_Notice",
     "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING CAPTURED HANDED_OVER REFUSED HALF_OPEN",
@@ -50,6 +53,8 @@ _CATCH_UP_MAX: Final = 300
 """This exceeds the supervisor's backlog of batches. Busy links may add further ones forever."""
 _COUNTED: Final = (Ability.CUT, Ability.SLOW, Ability.BREAK)
 _HITS: Final = struct.Struct("3Q")
+_SIZE_COUNT: Final = struct.Struct("4i")
+_SIZE_COUNTS_BYTES: Final = 64 * _SIZE_COUNT.size
 _HALF_OPEN_END: Final = struct.Struct("2q")
 READ_TIMEOUTS_S: Final = 330.0
 """This outlasts the usual read timeouts and heartbeats of client libraries, which reach 300 s."""
@@ -87,6 +92,7 @@ class RoutedProxies(AddressedProxies):
     def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, mover: Mover) -> None:
         super().__init__(nodes, random, nursery, mover)
         self.taps = _Taps(self._send_interests)
+        self.sizes = Sizes(self._fetch_sizes, self._send_awaited_size)
         self._aliases: dict[tuple[int, int], socket.socket] = {}
         """For each node and port, a socket that reserves the port which the clients use."""
         self._capture: Capture | None = None
@@ -239,6 +245,9 @@ class RoutedProxies(AddressedProxies):
         capture = (self.calls.needed_bytes, len(self.calls.holders)) if self.calls else ()
         self._order(_Order.WATCH, len(self.taps), self._waiting, *capture)
 
+    def _send_awaited_size(self) -> None:
+        self._order(_Order.WATCH_SIZES, self.sizes.awaited_bytes)
+
     def _catch_up(self) -> None:
         self._send_interests()
         for _ in range(_CATCH_UP_MAX if self._is_open else 0):
@@ -251,8 +260,18 @@ class RoutedProxies(AddressedProxies):
             self._channel.setsockopt(_LEVEL, order, struct.pack("4q", *(*numbers, 0, 0, 0, 0)[:4]))
 
     def _fetch_hits(self) -> None:
-        counts = _HITS.unpack(self._channel.getsockopt(_LEVEL, 0, _HITS.size))
+        counts = _HITS.unpack(self._channel.getsockopt(_LEVEL, _Request.HITS, _HITS.size))
         self._hits = dict(zip(_COUNTED, counts, strict=True))
+
+    def _fetch_sizes(self) -> SizeCounts:
+        counts: SizeCounts = Counter()
+        while self._is_open:
+            batch = self._channel.getsockopt(_LEVEL, _Request.SIZES, _SIZE_COUNTS_BYTES)
+            for source, target, size, count in _SIZE_COUNT.iter_unpack(batch):
+                if not count:
+                    return counts
+                counts[source, target, size] += count
+        return counts
 
     async def _serve(self) -> None:
         """Act on the supervisor's notices until this is cancelled, and then close the network."""
@@ -281,7 +300,7 @@ class RoutedProxies(AddressedProxies):
             assert self._capture is not None
             self._capture.read(body)
         elif kind == _Notice.DELAYED:
-            self._notify_taps(source, target)
+            self._announce(source, target, int(body))
         elif kind == _Notice.BYPASSED:
             self.bypasses.note(source, target, body.decode(errors="replace"))
         elif kind == _Notice.UNANSWERED:

@@ -28,6 +28,10 @@ class EventCoverage(PointCoverage):
     """When each node last logged each line, as far as gong was watching for changes of role."""
     listeners: list[Callable[[int, int, str], None]] = field(default_factory=list)
     """They get the node, the peer and the text of each message that a storm numbers."""
+    returning: dict[int, float] = field(default_factory=dict)
+    """The nodes that a storm has brought back, and the time until which each counts as returning."""
+    leaders: set[int] = field(default_factory=set)
+    """The hosts that led when the large messages were last counted."""
     faults: dict[str, set[str]] = field(default_factory=dict)
     """The faults that this run may inject at the events of each source."""
     met: Counter[tuple[str, str]] = field(default_factory=Counter)

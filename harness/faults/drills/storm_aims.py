@@ -79,7 +79,7 @@ class Aims:
         A replay does so too, because in virtual time it would otherwise take another course.
         """
         cluster, now = self._cluster, trio.current_time()
-        self._new = cluster.events.learn()
+        self._new = cluster.events.learn() + cluster.events.learn_sizes()
         if cluster.has_disks:
             self._new += await cluster.events.learn_files()
         self._looked_at, self._interval_s = now, now - self._looked_at
@@ -117,9 +117,9 @@ class Aims:
     ) -> Generator[Step, None, Step | None]:
         """Repeat the steps that have led to a rare event, and aim at it. Return the step that did."""
         # Only some runs have gong's disks, so those mostly use them.
-        sources: list[str] = random.sample((LOG, SENT), 2)
+        sources: list[str] = random.sample((LOG, SENT, MESSAGE), 3)
         if self._cluster.has_disks and any(FILE in aim.sources for aim in self._aims):
-            sources.insert(random.choice((0, 0, 0, 2)), FILE)
+            sources.insert(random.choice((0, 0, 0, 3)), FILE)
         found = (self._causes.choose(self._coverage, s, self._kinds, random) for s in sources)
         if not (self._aims and (chosen := next(filter(None, found), None))):
             return None

@@ -10,6 +10,7 @@ from gong.harness.cluster.network.traffic import Held, traffic_of
 from gong.harness.faults.interface import Target
 from gong.harness.faults.moments.files import learn_crash_points
 from gong.harness.faults.moments.logs import new_lines
+from gong.harness.faults.moments.messages import take_large
 from gong.harness.faults.moments.sources import watching
 from gong.harness.faults.moments.watch import FILE, LEADER, LOG, RECEIVED, SENT, Event
 from gong.harness.faults.plan import Moment, Source
@@ -64,6 +65,10 @@ class Events:
         if traffic := traffic_of(self._cluster.network):
             new += self._increase(SENT, traffic.sent)
         return coverage.add(new)
+
+    def learn_sizes(self) -> Counter[str]:
+        """Do the same for the large messages on slow links."""
+        return self._target.fault_stats.events.add(take_large(self._target))
 
     async def learn_files(self) -> Counter[str]:
         """Do the same for the file operations on gong's disks."""

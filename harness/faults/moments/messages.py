@@ -1,37 +1,101 @@
-"""The first messages after a change in the cluster, as a source of events.
+"""The first messages after a change in the cluster, and large messages, as a source of events.
 
 gong cannot read a server's protocol. But the first messages of a node that has returned are those of
 its catch-up, and the first between the followers of a lost leader are those of an election. Their
-positions therefore name the same steps of the protocol in most runs.
+positions therefore name the same steps of the protocol in most runs. Likewise, a message
+that is much larger than the others belongs to a catch-up or to the transfer of a snapshot.
 
 Each tapped message wakes this process, so only a storm numbers messages, and only until a series ends.
+The proxies count the sizes, and report only the messages of a size for which a step waits.
 """
 
-from collections.abc import Callable, Iterator
+from collections import Counter
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass, field
+from math import inf
 from typing import Final
 
 import trio
 
+from gong.harness.cluster.network.sizes import sizes_of
 from gong.harness.cluster.network.traffic import Tap
 from gong.harness.faults.coverage.events import EventCoverage
+from gong.harness.faults.interface import Target
 from gong.harness.faults.moments.traffic import added
-from gong.harness.faults.moments.watch import MESSAGE, RETURNING, Event, Watch
+from gong.harness.faults.moments.watch import MESSAGE, OR_MORE, RETURNING, Event, Watch
 
 _POSITIONS: Final = (1, 2, 3, 5)
 """A search has time for few kinds of event, and the later messages of a series resemble each other."""
 _TO, _FROM, _ELECTION = f"to {RETURNING}", f"from {RETURNING}", "after the loss of the leader"
+_SIZES: Final = {"256 B": 256, "2 KiB": 2048, "16 KiB": 16_384}
+"""Each class begins just above a length of a storm's values, so its messages mostly carry several.
+It includes the larger classes, because a transfer may be longer when its cause is repeated."""
 
 
-async def watch_numbered(watch: Watch, *, task_status: trio.TaskStatus[None]) -> None:
-    """Offer each message that has one of the positions, while it is on its way."""
+async def watch_opaque_messages(watch: Watch, *, task_status: trio.TaskStatus[None]) -> None:
+    """Offer the large messages that the moment names, or else the numbered ones, while in flight.
 
-    def listen(node: int, peer: int, text: str) -> None:
+    A large message is an event of its receiver. The moment's `skip` counts only such messages.
+    """
+    run, point = watch.run, watch.moment.point
+    size, _, direction = point.partition(OR_MORE)
+
+    def offer_numbered(node: int, peer: int, text: str) -> None:
         watch.offer(Event(MESSAGE, node, text, peer=peer))
 
-    with added(listen, watch.run.fault_stats.events.listeners):
+    def offer_large(source: int, target: int) -> None:
+        returning = _still_returning(run.fault_stats.events)
+        if direction in _directions(source, target, _leaders(run), returning):
+            watch.offer(Event(MESSAGE, target, point, peer=source))
+
+    if size in _SIZES and (sizes := sizes_of(run.cluster.network)):
+        listening = sizes.listening(_SIZES[size], offer_large)
+    else:
+        listening = added(offer_numbered, run.fault_stats.events.listeners)
+    with listening:
         task_status.started()
         await trio.sleep_forever()
+
+
+def take_large(run: Target) -> Counter[str]:
+    """Return the signatures of the large messages since the last call.
+
+    The counts have no times, so a node counts as the leader if it leads now or did at the last call.
+    """
+    events, found = run.fault_stats.events, Counter[str]()
+    if (sizes := sizes_of(run.cluster.network)) is None:
+        return found
+    earlier, events.leaders = events.leaders, _leaders(run)
+    for (source, target, size), count in sizes.take().items():
+        for direction in _directions(source, target, earlier | events.leaders, events.returning):
+            found.update(dict.fromkeys(_large_signatures(direction, size), count))
+    events.returning = _still_returning(events)
+    return found
+
+
+def _large_signatures(direction: str, size: float = inf) -> list[str]:
+    classes = (name for name, bytes_min in _SIZES.items() if size >= bytes_min)
+    return [f"{MESSAGE}:{name}{OR_MORE}{direction}" for name in classes]
+
+
+def _leaders(run: Target) -> set[int]:
+    """With shards, a host counts as a leader if it leads any of them."""
+    return {run.host_of(node) for node in run.cluster.nodes if run.cluster.leads(node)}
+
+
+def _still_returning(events: EventCoverage) -> dict[int, float]:
+    return {node: end for node, end in events.returning.items() if end > trio.current_time()}
+
+
+def _directions(
+    source: int, target: int, leaders: Container[int], returning: Container[int]
+) -> Iterator[str]:
+    if source in leaders:
+        yield "from the leader"
+    else:
+        yield "to the leader" if target in leaders else "between followers"
+    if target in returning:
+        yield _TO
 
 
 @dataclass(slots=True)
@@ -58,6 +122,7 @@ class Numbering:
 
     def note_return(self, node: int, within_s: float) -> None:
         """Number the messages of a node that has been restarted, resumed or reconnected."""
+        self._coverage.returning[node] = trio.current_time() + within_s
         self._begin(node, _Series({_TO: 0, _FROM: 0}), within_s)
 
     def note_loss(self, leader: int, within_s: float) -> None:
@@ -70,11 +135,16 @@ class Numbering:
             series.scope.cancel()
 
     def expected(self) -> list[str]:
-        """Return the signatures of the events that are yet to come."""
+        """Return the signatures of the events that are yet to come, or that have come at other returns."""
         return [*dict.fromkeys(self._expected())]
 
     def _expected(self) -> Iterator[str]:
+        coverage = self._coverage
         for series in self._series.values():
+            if _TO in series.counts:
+                yield from (
+                    s for s in _large_signatures(_TO) if coverage.seen[s] or coverage.tries(s)
+                )
             for name, count in series.counts.items():
                 yield from (f"{MESSAGE}:{each} {name}" for each in _POSITIONS if each > count)
 

@@ -13,7 +13,7 @@ from gong.harness.faults.interface import Target
 from gong.harness.faults.moments.files import watch_files
 from gong.harness.faults.moments.leaders import watch_leaders, watch_roles
 from gong.harness.faults.moments.logs import watch_logs
-from gong.harness.faults.moments.messages import watch_numbered
+from gong.harness.faults.moments.messages import watch_opaque_messages
 from gong.harness.faults.moments.traffic import watch_calls, watch_messages
 from gong.harness.faults.moments.watch import Delay, Watch, at_once
 from gong.harness.faults.plan import Moment, Source
@@ -50,7 +50,11 @@ SOURCES: Final[Mapping[Source, _Source]] = {
         (Need.MESSAGES,),
         f"no node received such a message {_CAUSE_IT}",
     ),
-    "message": _Source(watch_numbered, (), "only the steps of a storm number the messages"),
+    "message": _Source(
+        watch_opaque_messages,
+        (),
+        "only a storm numbers messages, and gong sees their sizes only on slow links",
+    ),
     "file": _Source(watch_files, (Need.DISK,), _NO_POINT),
     "request": _Source(partial(watch_calls, "request"), _PROXIES, _NO_CALL),
     "response": _Source(partial(watch_calls, "response"), _PROXIES, _NO_CALL),

@@ -24,6 +24,8 @@ FILE: Final = "file"
 MESSAGE: Final = "message"
 RETURNING: Final = "a returning node"
 """How the text of a numbered message refers to its node."""
+OR_MORE: Final = " or more "
+"""In the text of a large message, this stands between its size and its direction."""
 
 _SIGNATURE_WORDS: Final = 20
 _SHOWN: Final = 200
@@ -42,13 +44,13 @@ class Event:
     source: Source
     node: int
     text: str = ""
-    """The log line, the type or the position of the message, the crash point or the call."""
+    """The log line, the type, position or size of the message, the crash point or the call."""
     stop: Stop | None = None
     """At a call, the request and its connection."""
     unmasked: str = field(default="", repr=False)
     """A log line with its secrets. Patterns are searched in it, and it is never stored."""
     peer: int | None = None
-    """At a numbered message, the node at its other end."""
+    """At a numbered or a large message, the node at its other end."""
 
     @property
     def point(self) -> str:
@@ -79,7 +81,8 @@ class Event:
         if self.source == FILE:
             return text
         if self.source == MESSAGE:
-            return f"at message {text.replace(RETURNING, f'{name} after its return')}"
+            text = text.replace(RETURNING, f"{name} after its return")
+            return f"at a message of {text}" if OR_MORE in text else f"at message {text}"
         if self.stop:
             return f"at the {self.source} of the call {text}"
         phrases = {LOG: f'logged "{text}"', LEADER: "became the leader"}

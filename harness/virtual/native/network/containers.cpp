@@ -74,7 +74,7 @@ void send_packet(World& world, Relay& relay, int source, int target, const std::
   if (link == nullptr || !relay.hub->interfaces.contains(target)) return;
   relay.hits.cut += link->is_cut;
   if (link->is_cut || relay.datagrams.size() >= kDatagramsMax) return;
-  link->last_due = std::max(link->last_due, relay.draw_due(world, *link));
+  link->last_due = std::max(link->last_due, relay.draw_due(world, *link, packet.size()));
   relay.datagrams.emplace(link->last_due, Datagram{link, {}, {}, packet});
 }
 

@@ -58,7 +58,7 @@ long send_datagram(World& world, const Thread& thread, const Descriptor& socket,
   if (bytes.size() > kDatagramBytesMax) return -EMSGSIZE;
   relay->hits.cut += link->is_cut;
   if (link->is_cut || relay->datagrams.size() >= kDatagramsMax) return bytes.size();
-  link->last_due = std::max(link->last_due, relay->draw_due(world, *link));
+  link->last_due = std::max(link->last_due, relay->draw_due(world, *link, bytes.size()));
   const size_t size = segment_size(thread, socket, message);
   for (size_t offset = 0; offset == 0 || offset < bytes.size(); offset += size) {
     relay->datagrams.emplace(link->last_due, Datagram{link, Address::of(socket).unmapped(), target.reached().unmapped(),

@@ -4,6 +4,8 @@
 #include "network/links.hpp"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cstdio>
 
 namespace gong {
@@ -31,8 +33,11 @@ enum class Order {
   kSilence,
   kEndSilence,
   kProbeHalfOpen,
-  kListHalfOpen
+  kListHalfOpen,
+  kWatchSizes
 };
+
+enum class Request { kHits, kSizes };
 
 constexpr size_t kNotedMax = 1000;
 
@@ -75,6 +80,18 @@ void change_links(Relay& relay, Order order, Link* link, Time delay, Time jitter
   for (const auto& [id, connection] : relay.connections) relay.alarms.emplace(0, id);
 }
 
+// Removes some counts from the relay, and returns them. Unused entries have the count 0.
+auto take_sizes(Relay& relay) {
+  std::array<std::array<int, 4>, 64> entries{};  // Python allows an option 1,024 bytes
+  for (auto& entry : entries) {
+    if (relay.sizes.empty()) break;
+    const auto first = relay.sizes.extract(relay.sizes.begin());
+    const auto [source, target, size] = first.key();
+    entry = {source, target, size, first.mapped()};
+  }
+  return entries;
+}
+
 }  // namespace
 
 int Relay::end_of(const Process& process) const {
@@ -94,11 +111,13 @@ Link* Relay::link(int source, int target) {
   return source == target ? nullptr : &links.try_emplace({source, target}, Link{source, target}).first->second;
 }
 
-Time Relay::draw_due(World& world, const Link& link) {
+Time Relay::draw_due(World& world, const Link& link, size_t size) {
   if (!link.is_slow()) return world.now();
   ++hits.slow;
-  if (announces_delays && notices.empty() && link.source != kClients && link.target != kClients) {
-    announce(Notice::kDelayed, link);
+  if (link.source != kClients && link.target != kClients) {
+    if (size > 0) ++sizes[{link.source, link.target, std::bit_floor(size)}];
+    const bool is_awaited = announces_delays || (announced_bytes > 0 && size >= announced_bytes);
+    if (is_awaited && notices.empty()) announce(Notice::kDelayed, link, std::to_string(size));
   }
   Random& random = world.stream("link " + std::to_string(link.source) + " " + std::to_string(link.target));
   return world.now() + link.delay + random.between(0, link.jitter);
@@ -184,6 +203,7 @@ Action on_order(World& world, Thread& thread) {
       relay.announces_delays = first, relay.announces_connections = second;
       relay.captured_bytes = third, relay.stops_chunks = fourth;
       break;
+    case Order::kWatchSizes: relay.announced_bytes = first; break;
     case Order::kDecrypt: relay.decrypted.insert(first); break;
     case Order::kFlush: relay.send_capture(); break;
     case Order::kPass: let_pass(relay, first, second); break;
@@ -204,11 +224,13 @@ Action on_order(World& world, Thread& thread) {
   return respond(0);
 }
 
-Action on_hits_request(World& world, Thread& thread) {
+Action on_counts_request(World& world, Thread& thread) {
   const auto relay = world.network.relays.find(thread.call.integer(arg::kDescriptor));
-  return respond(relay == world.network.relays.end()
-                     ? -ENOPROTOOPT
-                     : thread.write(thread.call[arg::sockopt::kValue], relay->second->hits));
+  if (relay == world.network.relays.end()) return respond(-ENOPROTOOPT);
+  const uint64_t value = thread.call[arg::sockopt::kValue];
+  const auto request = static_cast<Request>(thread.call.integer(arg::sockopt::kOption));
+  return respond(request == Request::kSizes ? thread.write(value, take_sizes(*relay->second))
+                                            : thread.write(value, relay->second->hits));
 }
 
 Time next_delivery(const World& world) {

@@ -107,10 +107,11 @@ struct Relay {
   std::deque<Notice> notices;  // those for which the channel has had no room
   std::set<std::string> noted;
   bool announces_delays = false, announces_connections = false;
-  size_t captured_bytes = 0;  // of each chunk; it is 0 unless gong follows calls
-  bool stops_chunks = false;  // a fault waits for a call
-  std::string capture;        // the entries that have not been sent yet
-  std::set<int> decrypted;    // gong relays the connections to these nodes itself while it follows calls
+  size_t announced_bytes = 0;  // unless it is 0, messages of at least this size are announced in any case
+  size_t captured_bytes = 0;   // of each chunk; it is 0 unless gong follows calls
+  bool stops_chunks = false;   // a fault waits for a call
+  std::string capture;         // the entries that have not been sent yet
+  std::set<int> decrypted;     // gong relays the connections to these nodes itself while it follows calls
 
   std::map<std::pair<int, int>, Link> links;
   Link direct{.source = kClients, .target = kClients, .was_connected = true};  // no fault affects it
@@ -118,6 +119,8 @@ struct Relay {
   struct {
     uint64_t cut = 0, slow = 0, broken = 0;
   } hits;
+  // The delayed messages between nodes that gong has not fetched yet, by their ends and their size as a power of 2.
+  std::map<std::tuple<int, int, int>, int> sizes;
   std::map<std::pair<int, int>, std::map<std::string, int>> owners;  // by protocol and port, and by host or ""
   std::map<std::string, std::vector<int>> named_sockets;  // the owners of each Unix socket, the latest one last
   std::map<int, std::pair<int, int>> aliases;             // for each port that the clients use, a node and its port
@@ -142,8 +145,8 @@ struct Relay {
   int owner_of(int protocol, const Address& address) const;
   // Returns null if both ends are the same.
   Link* link(int source, int target);
-  // Returns when something that is sent now leaves a link.
-  Time draw_due(World& world, const Link& link);
+  // Returns when a message that is sent now leaves a link.
+  Time draw_due(World& world, const Link& link, size_t size);
   void announce(Notice::Kind kind, const Link& link, const std::string& text = "", Descriptor caller = Descriptor(),
                 Descriptor callee = Descriptor());
   void send_capture();

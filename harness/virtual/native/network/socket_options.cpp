@@ -166,7 +166,7 @@ Action on_setsockopt(World& world, Thread& thread) {
 
 Action on_getsockopt(World& world, Thread& thread) {
   const Call& call = thread.call;
-  if (call.integer(arg::sockopt::kLevel) == kLevelOfLinks) return on_hits_request(world, thread);
+  if (call.integer(arg::sockopt::kLevel) == kLevelOfLinks) return on_counts_request(world, thread);
   std::optional<std::string> value =
       virtual_option(world, thread, {call.integer(arg::sockopt::kLevel), call.integer(arg::sockopt::kOption)});
   const int room = value ? thread.read<int>(call[arg::sockopt::kSize]).value_or(-1) : -1;

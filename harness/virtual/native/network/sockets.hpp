@@ -164,7 +164,7 @@ constexpr int kLevelOfLinks = 0x676f6e67;  // "gong"; its socket options control
 // Notes that the thread's node receives at an address.
 void note_owner(World& world, const Thread& thread, int protocol, const Address& address, int container = 0);
 void note_unix_traffic(World& world, const Thread& thread, const Address& address);
-Handler on_order, on_hits_request;
+Handler on_order, on_counts_request;
 
 // network/names.cpp
 // Returns the result of a `bind` by a node that has ports of its own, or nothing if the kernel can execute the call.

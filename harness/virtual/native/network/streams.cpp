@@ -92,7 +92,8 @@ bool take_chunk(World& world, Relay& relay, Direction& direction) {
   const ssize_t size = recv(*direction.source, buffer, sizeof buffer, 0);
   if (size < 0 && errno == EAGAIN) return direction.may_read = false;
   direction.has_ended = size <= 0;
-  direction.held.push_back({relay.draw_due(world, *direction.link), std::string(buffer, std::max<ssize_t>(size, 0)),
+  const size_t length = std::max<ssize_t>(size, 0);
+  direction.held.push_back({relay.draw_due(world, *direction.link, length), std::string(buffer, length),
                             size < 0 || (size == 0 && direction.has_failed), world.now()});
   direction.held_bytes += direction.held.back().bytes.size();
   return true;

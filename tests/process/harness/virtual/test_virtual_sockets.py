@@ -54,4 +54,4 @@ def test_the_seed_makes_the_choices_of_the_kernel():
 
 
 def test_the_supervisor_applies_the_faults_of_links_to_tcp_and_udp():
-    assert supervised(PROGRAMS.with_name("virtual_links.py")) == ["19 scenarios"]
+    assert supervised(PROGRAMS.with_name("virtual_links.py")) == ["21 scenarios"]

@@ -9,6 +9,7 @@ import sys
 import time
 from contextlib import suppress
 from inspect import iscoroutinefunction
+from itertools import permutations
 from math import inf
 from pathlib import Path
 from random import Random
@@ -166,6 +167,26 @@ async def a_slow_link_delays_and_tells_the_taps(network, nodes):
     assert tapped == [(1, 2, "")]
 
 
+async def a_slow_link_counts_sizes_and_reports_a_large_message_in_flight(network, nodes):
+    caller, callee = nodes.connect(1, 2)
+    reported: list[object] = []
+
+    def reset(*link):
+        reported.append(link)
+        network.break_connections(*link)
+
+    network.sizes.take()
+    network.slow(1, 2, delay_s=0.01)
+    with network.sizes.listening(2048, reset):
+        for size, outcome in (300, bytes(300)), (2047, bytes(2047)), (2048, "reset"):
+            caller.send(bytes(size))
+            await trio.sleep(1)
+            assert heard(callee) == outcome
+    assert reported == [(1, 2)]
+    assert network.sizes.take() == {(1, 2, 256): 1, (1, 2, 1024): 1, (1, 2, 2048): 1}
+    assert not network.sizes.take()
+
+
 async def resets_cross_only_open_links(network, nodes):
     caller, callee = nodes.connect(1, 2)
     network.cut(2, 1)
@@ -302,6 +323,18 @@ async def traffic_that_no_fault_reaches_is_reported(network, nodes):
     nodes.run(1, sender, f"s.sendto(b'a', ('127.255.255.255', {receiver.getsockname()[1]}))")
     await trio.sleep(1)
     assert "A used UDP to the group 127.255.255.255" in network.bypasses.describe("ABC")[0]
+
+
+async def more_sizes_than_fit_into_one_answer_are_fetched(network, nodes):
+    links, sizes = [*permutations((1, 2, 3), 2)], [1 << power for power in range(12)]
+    network.sizes.take()
+    for link in links:
+        caller, _callee = nodes.connect(*link)
+        network.slow(*link, delay_s=0.01)
+        for size in sizes:
+            caller.send(bytes(size))
+            await trio.sleep(0.1)
+    assert network.sizes.take() == {(*link, size): 1 for link in links for size in sizes}
 
 
 class Followed:

@@ -9,6 +9,7 @@ import pytest
 import trio
 
 from gong.harness.cluster.network.interface import Ability
+from gong.harness.cluster.network.sizes import Sizes
 from gong.harness.cluster.shards import ReplicaSets
 from gong.harness.faults.drills.ledger import Ledger
 from gong.harness.faults.interface import ProgressLimits
@@ -95,6 +96,8 @@ class Replicas(Cluster):
                     for tap in [*self.network.taps]:
                         tap(self.leader, node, "")
                         tap(node, self.leader, "")
+                    for note in self.network.sizes.count, self.network.sizes.announce:
+                        note(self.leader, node, 50 + 500 * missed[node])
                     if missed[node] >= 5:
                         with self.log_of(node).open("a") as log:
                             log.write(f"receiving a snapshot of {missed[node]} entries\n")
@@ -116,7 +119,7 @@ def storm(tmp_path, monkeypatch):
         cluster = Replicas(Path(mkdtemp(dir=tmp_path)), size, failover_s)
         vars(cluster).update(flaws)
         if talks:
-            cluster.network.taps = []
+            cluster.network.taps, cluster.network.sizes = [], Sizes()
 
         async def send(_ledger, node, request=None, *, is_read=False):
             await trio.sleep(0.01)
@@ -292,8 +295,19 @@ async def test_a_later_trial_repeats_the_cause_of_a_rare_log_line(autojump_clock
     plan = [fault("storm", seed, 0.1, seed=seed) for seed in range(12)]
     run = await storm(talks=True, plan=plan)
     assert run.stats.events.tried["log:receiving snapshot of entries"] > 0
-    [cause] = run.stats.causes.distinct()
-    assert [*cause.events] == ["log:receiving snapshot of entries"]
+    caused = [event for cause in run.stats.causes.distinct() for event in cause.events]
+    assert [each for each in caused if each.startswith("log:")] == [
+        "log:receiving snapshot of entries"
+    ]
+
+
+async def test_a_storm_counts_large_messages_and_aims_at_them(autojump_clock, storm):
+    plan = [fault("storm", seed, 0.1, seed=seed) for seed in range(12)]
+    events = (await storm(talks=True, plan=plan)).stats.events
+    small, large = (f"message:{size} or more from the leader" for size in ("256 B", "2 KiB"))
+    assert events.seen[small] > events.seen[large] > 0
+    assert events.seen[small] > 5 * events.seen["message:256 B or more to the leader"]
+    assert events.tried["message:256 B or more to a returning node"] > 0
 
 
 def at_message(kind, point, **options):
@@ -314,6 +328,28 @@ async def test_a_crash_hits_the_catch_up_of_a_node_that_is_not_yet_healthy(
     run = await storm(talks=True, health_s=5, plan=[fault("storm", 0, 0.1, steps=steps)])
     assert moments_of(run) == [("kill", (victim,), "at message 2 to n3 after its return")]
     assert all(part.end < float("inf") for part in parts_of(run))
+
+
+@pytest.mark.parametrize(
+    ("point", "moment"),
+    [
+        ("2 KiB or more from the leader", "2 KiB or more from the leader"),
+        ("256 B or more to a returning node", "256 B or more to n3 after its return"),
+        ("16 KiB or more from the leader", None),
+        ("2 KiB or more to the leader", None),
+    ],
+)
+async def test_a_step_waits_for_a_message_of_its_size_and_direction(
+    autojump_clock, storm, point, moment
+):
+    steps = (
+        Step(kind="kill", target=3, options={"aim": "target"}, stays=True),
+        Step(kind="serve", options={"within_s": 3, "writes": 10}, stays=True),
+        Step(kind="heal", start_s=0.5, options={"waits": False}, stays=True),
+        at_message("break", point, aim="event"),
+    )
+    run = await storm(talks=True, plan=[fault("storm", 0, 0.1, steps=steps)])
+    assert moments_of(run) == ([("break", ("n3",), f"at a message of {moment}")] if moment else [])
 
 
 async def test_a_system_that_may_forget_never_loses_a_second_node(autojump_clock, storm):

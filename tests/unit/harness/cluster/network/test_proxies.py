@@ -180,6 +180,7 @@ async def test_a_slow_link_takes_its_time_and_keeps_the_order() -> None:
         started = trio.current_time()
         await _ask(stream, b"slow")
         assert 0.05 <= trio.current_time() - started < 1.0
+        assert network.sizes.take() == {(1, 2, 4): 1}
         network.slow(1, 2, delay_s=0.0, jitter_s=0.01)
         words = [f"{number:04}".encode() for number in range(40)]
         for word in words:
