@@ -1,6 +1,7 @@
 """Watch the free space, measure the cost and show the progress while a run is performed."""
 
 import os
+import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
@@ -31,10 +32,10 @@ def run_monitored(
 
     async def measure_start() -> None:
         nonlocal start_s, start_cpu_s
-        began = trio.current_time()
+        began = time.monotonic()
         while not progress.ok:  # noqa: ASYNC110 - a child publishes its progress without a signal
             await trio.sleep(REFRESH_S)
-        start_s, start_cpu_s = round(trio.current_time() - began, 2), used_s()
+        start_s, start_cpu_s = round(time.monotonic() - began, 2), used_s()
 
     async def show(display: trio.CancelScope) -> None:
         with display:

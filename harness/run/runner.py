@@ -12,6 +12,7 @@ The history is written as the run proceeds. This module only reports what it did
 import signal
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from math import inf
 from traceback import format_exception
@@ -24,7 +25,12 @@ from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.interface import System
 from gong.harness.concurrency.interrupts import until_signal
-from gong.harness.concurrency.own_pauses import skip_pauses, skipped_s
+from gong.harness.concurrency.own_pauses import (
+    counting_pauses,
+    loop_gaps,
+    skipped_s,
+    skipping_pauses,
+)
 from gong.harness.concurrency.waiting import move_on_when, until
 from gong.harness.errors import Mistake, StartError, UserCodeError
 from gong.harness.faults import Target
@@ -53,12 +59,11 @@ from gong.harness.run.stored.changes import follow_branches, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.streams import stream
-from gong.harness.timeline.load import LOAD_ENDS, LOOP_GAPS
+from gong.harness.timeline.load import LOAD_ENDS, LOOP_GAPS, OWN_PAUSES
 from gong.harness.user_code import blaming_methods
 from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
-lazy from gong.harness.run.phases.loop_gaps import LoopGaps
 
 type Keep = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
 """A function that is awaited after the last phase. The cluster stays up until it returns or a signal arrives."""
@@ -266,12 +271,13 @@ class _Run:
         self._context = context
         self._options = context.options
         self._remarks, self._system = context.remarks, run.system
-        self._load_s = self._healing_s = 0.0
+        self._load_s = self._load_ended = self._healing_s = 0.0
         self._stuck: str | None = None
         self._failed_restarts: list[str] = []
         self._skipped: dict[str, str] = {}
         self._progress = context.progress
-        self._gaps = LoopGaps()
+        self._true_time = ExitStack()
+        """It is open during the load."""
         target = Target(
             cluster=tested.cluster,
             recorder=context.recorder,
@@ -298,11 +304,15 @@ class _Run:
 
     async def perform(self) -> None:
         """Go through all phases, and then record what is known only at the end."""
-        async with trio.open_nursery() as branching:
-            branching.start_soon(follow_branches, self._changes, self._schedule.redraw)
-            branching.start_soon(self._gaps.watch)
-            await self._all_phases()
-            branching.cancel_scope.cancel()
+        try:
+            async with trio.open_nursery() as branching:
+                branching.start_soon(follow_branches, self._changes, self._schedule.redraw)
+                with skipping_pauses():
+                    await self._all_phases()
+                branching.cancel_scope.cancel()
+        finally:
+            if gaps := loop_gaps():
+                self._context.recorder.annotate("nemesis", OWN_PAUSES, {LOOP_GAPS: gaps})
         self._watch.end()
         self._tested.end()
         if not (self._remarks.problem or self._watch.alarm or self._progress.early_failure):
@@ -350,8 +360,7 @@ class _Run:
             if not (self._remarks.problem or self._stuck or self._watch.alarm):
                 self._progress.phase = _PROBING
                 await self._tested.probe_recovery()
-            now = trio.current_time() + skipped_s()
-            self._healing_s = now - self._progress.started_at - self._load_s
+            self._healing_s = trio.current_time() + skipped_s() - self._load_ended
 
     def halt_after_alarm(self) -> None:
         """Kill the servers if there was an alarm. No fault may be running any more."""
@@ -363,6 +372,7 @@ class _Run:
         if not self._options.virtual_time:
             # The first traceback imports a large module, which would delay the first failover.
             format_exception(Exception())
+        self._true_time.enter_context(counting_pauses())
         self._progress.phase = "loading"
         self._progress.started_at = trio.current_time()
         try:
@@ -413,12 +423,10 @@ class _Run:
         if self._progress.phase == "loading":
             self._progress.phase = "healing"
             self._tested.stop_loading()
-            skip_pauses()
-            if gaps := self._gaps.until_now():
-                self._context.recorder.annotate("nemesis", LOAD_ENDS, {LOOP_GAPS: gaps})
-            else:
-                self._context.recorder.annotate("nemesis", LOAD_ENDS)
-            self._load_s = trio.current_time() - self._progress.started_at
+            self._true_time.close()
+            self._context.recorder.annotate("nemesis", LOAD_ENDS)
+            now = trio.current_time()
+            self._load_s, self._load_ended = now - self._progress.started_at, now + skipped_s()
 
     async def _load(self, loading: trio.CancelScope) -> None:
         await self._tested.load()

@@ -168,6 +168,7 @@ def system(
         # The test may catch the KeyboardInterrupt, or Trio may wrap it in an exception group.
         request.session.shouldstop = f"received {signal_name}"
 
+    _give_trio_test_a_clock(request.node)
     configured = request.config.getini("gong_system")
     with Systems(
         _evidence(request.node),
@@ -178,6 +179,22 @@ def system(
     ) as systems:
         yield systems
         _judge_rest(request.node, may_defer=False)
+
+
+def _give_trio_test_a_clock(item: pytest.Item) -> None:
+    """Let a test of pytest-trio run on the clock that notices gong's pauses, unless it has its own."""
+    import trio  # noqa: PLC0415 - see above
+
+    from gong.harness.testing.loop import run_noticing_pauses  # noqa: PLC0415
+
+    if not (item.get_closest_marker("trio") and item.config.pluginmanager.has_plugin("trio")):
+        return
+    runs = [
+        marker.kwargs["run"] for marker in item.iter_markers("trio") if marker.kwargs.get("run")
+    ]
+    if runs or item.config.getini("trio_run") == "trio":
+        run = partial(run_noticing_pauses, runs[0] if runs else trio.run)
+        item.add_marker(pytest.mark.trio(run=run), append=False)
 
 
 @pytest.fixture

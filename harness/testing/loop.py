@@ -4,6 +4,7 @@ import threading  # noqa: TID251 - the caller's thread is not Trio's
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager
+from functools import partial
 from inspect import iscoroutine
 from types import TracebackType
 from typing import Any, Final, Self
@@ -11,13 +12,24 @@ from typing import Any, Final, Self
 import trio
 
 from gong.harness.adapters.catalogue import UnknownSystem
+from gong.harness.concurrency.own_pauses import PauseAwareClock
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.testing.errors import Misuse, NotJudged, ServerEnded
+from gong.harness.virtual.supervisor import is_supervised
 
 PLAIN: Final = (NotJudged, Misuse, ServerEnded, StartError, UnknownSystem, UserCodeError)
 """Errors that are shown without gong's part of the traceback, which would add nothing."""
 
 _NAME: Final = "gong's loop"
+
+
+def run_noticing_pauses[T](
+    run: Callable[..., T], /, *args: object, clock: trio.abc.Clock | None = None, **named: object
+) -> T:
+    """Call a function such as `trio.run` with gong's clock, unless the time is simulated."""
+    if clock is None and not is_supervised():
+        clock = PauseAwareClock()
+    return run(*args, clock=clock, **named)
 
 
 class LoopThread:
@@ -27,9 +39,8 @@ class LoopThread:
         started: Future[None] = Future()
         # The thread is a daemon so that an aborted test run cannot hang here. The servers' keepers
         # detect the exit of this process themselves.
-        self._thread = threading.Thread(
-            target=trio.run, args=(self._main, started), name=_NAME, daemon=True
-        )
+        run = partial(run_noticing_pauses, trio.run, self._main, started)
+        self._thread = threading.Thread(target=run, name=_NAME, daemon=True)
         self._thread.start()
         started.result()
         return self

@@ -22,6 +22,7 @@ from gong.harness.cluster.leadership import wait_leaders
 from gong.harness.cluster.network.interface import CLIENTS, Ability, hits_of
 from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.concurrency.own_pauses import extended_by_pauses, skipping_pauses
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS, ClusterControl, Fault, Need, Target
 from gong.harness.faults.actions.clock import ClockDrift, ClockJump, ClockStrobe, SkewedClock
@@ -114,11 +115,12 @@ class ManualFaults:
         if not self.cluster.system.implements("leads"):
             raise Misuse("cannot tell which node leads: the adapter must implement `leads`")
         known = self.cluster.known_leaders
-        with trio.move_on_after(timeout_s):
-            leaders = await wait_leaders(
-                self.cluster, lambda found: len(found) == 1 or known.is_settled
-            )
-            return leaders[0]
+        for left_s in extended_by_pauses(timeout_s):
+            with trio.move_on_after(left_s):
+                leaders = await wait_leaders(
+                    self.cluster, lambda found: len(found) == 1 or known.is_settled
+                )
+                return leaders[0]
         raise NoAnswer(f"no single node has claimed to lead within {timeout_s:g} s")
 
     @asynccontextmanager
@@ -357,7 +359,8 @@ class ManualFaults:
 
         Raises NotJudged if a hook has failed or a host is lost.
         """
-        await self.cluster.settle()
+        with skipping_pauses():
+            await self.cluster.settle()
         self._refuse_lost_hosts()
         if errors := self.cluster.hook_errors:
             raise NotJudged("; ".join(errors))
@@ -375,7 +378,8 @@ class ManualFaults:
         for node in nodes:
             self._require(node, is_up=False)
         nodes = nodes or tuple(node for node in self.nodes if not self.cluster.is_up(node))
-        await self.cluster.start(*nodes)
+        with skipping_pauses():
+            await self.cluster.start(*nodes)
         await self.wait_reachable(*nodes)
         for node in nodes:
             self.recording.mark("restart", node=self.node(node).name)
@@ -386,7 +390,7 @@ class ManualFaults:
         """Wait briefly for the nodes' links, which accept connections shortly after the servers."""
         if not self.cluster.network.abilities or not self.cluster.system.implements("command"):
             return
-        with trio.move_on_after(_REACHABLE_TIMEOUT_S):
+        with skipping_pauses(), trio.move_on_after(_REACHABLE_TIMEOUT_S):
             for node in nodes:
                 while not await self._is_reachable(node):  # noqa: ASYNC110 - must be polled
                     await trio.sleep(_LOOK_AGAIN_S)

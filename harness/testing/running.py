@@ -21,6 +21,7 @@ from gong.harness.cluster.final_reads import Service
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
+from gong.harness.concurrency.own_pauses import counting_pauses, loop_gaps, skipping_pauses
 from gong.harness.concurrency.waiting import until
 from gong.harness.run.factories.assembly import topology_of
 from gong.harness.run.factories.configuration import checked_as
@@ -170,15 +171,17 @@ class RunningSystem(ManualFaults):
             NoAnswer: a node did not serve the final reads, although no fault was active.
             ServerEnded: a server exited unexpectedly.
         """
-        tested = await self._prepare(
-            workload, clients=clients, keys=keys, rate=rate, level=consistency
-        )
+        with skipping_pauses():
+            tested = await self._prepare(
+                workload, clients=clients, keys=keys, rate=rate, level=consistency
+            )
         self._check_with(workload, tested.workload, consistency)
         self.run.open_loads += 1
         try:
             async with self._loading(tested, clients):
                 yield tested.control.played
-            await self._read_finally(tested)
+            with skipping_pauses():
+                await self._read_finally(tested)
         finally:
             self.run.open_loads -= 1
 
@@ -187,7 +190,7 @@ class RunningSystem(ManualFaults):
         stats = self.run.context.fault_stats
         began, seen = trio.current_time(), len(self.recording.load.events)
         precedes_faults = not stats.faults
-        with bare_errors():
+        with bare_errors(), counting_pauses():
             async with trio.open_nursery() as loading:
                 loading.start_soon(tested.load)
                 if not self._has_active_fault():
@@ -315,13 +318,15 @@ class RunningSystem(ManualFaults):
                 pass
         if probes and not (self._remarks.problem or self._stuck or self._has_active_fault()):
             for tested in self._loads:
-                await tested.probe_recovery()
+                with skipping_pauses():
+                    await tested.probe_recovery()
         if probes:
             await self._end_disk_faults()
         for tested in self._loads or [self._without_load]:
             tested.end()
         # Each load has reported the state of the same cluster.
         self._remarks.findings[:] = dict.fromkeys(self._remarks.findings)
+        self.run.loop_gaps = loop_gaps()
         self._on_end()
 
     def _observed(self) -> Observed:

@@ -38,6 +38,7 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.opening import Kind
 from gong.harness.concurrency.interrupts import Termination
+from gong.harness.concurrency.own_pauses import skipping_pauses
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
 from gong.harness.files.log_times import timing_logs
@@ -235,8 +236,9 @@ class Systems:
                 trio.open_nursery() as background,
             ):
                 run.final_log_sizes = testbed.final_log_sizes
-                if problem := await testbed.start():
-                    raise NotJudged(problem)
+                with skipping_pauses():
+                    if problem := await testbed.start():
+                        raise NotJudged(problem)
                 await testbed.sync_disks()
                 assert isinstance(testbed.tested, AdapterRun)
                 run.recording.declare(

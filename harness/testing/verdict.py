@@ -3,7 +3,8 @@
 import os
 import shlex
 import shutil
-from collections.abc import Callable, Collection, Mapping
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -29,11 +30,13 @@ from gong.harness.run.user_tests.references import PYTEST, UNNAMED, model_name
 from gong.harness.run.verdicts import judge
 from gong.harness.streams import stream
 from gong.harness.testing.recording import Marks, SharedRecording
+from gong.harness.timeline.load import LOOP_GAPS, OWN_PAUSES
 from gong.harness.virtual.supervisor import DATE_VARIABLE, is_supervised
 from gong.harness.workloads import Workload
 from gong.harness.workloads.workload import Invariant
-from gong.history import History
+from gong.history import History, Info
 from gong.history.formats.saving import save as save_history
+from gong.history.pairing import NEMESIS
 
 ASKING: Final = 10
 """The default number of clients of a load."""
@@ -84,6 +87,8 @@ class ManualRun:
     finished: FinishedRun | None = None
     open_loads: int = 0
     """The number of loads whose final reads are still to come."""
+    loop_gaps: Sequence[tuple[int, int]] = ()
+    """The periods in which gong's loop did not run. Only the stored history has them."""
     _signals: int = 0
     """The number of fatal signals that the verdict has seen."""
 
@@ -195,6 +200,14 @@ class ManualRun:
             "nodes": self.context.options.nodes,
         }
         history = replace(history, header={**history.header, **named})
+        if gaps := self.loop_gaps:
+            mark = Info(
+                time=time.perf_counter_ns(),
+                process=NEMESIS,
+                f=OWN_PAUSES,
+                value={LOOP_GAPS: [*gaps]},
+            )
+            history = replace(history, annotations=[*history.annotations, mark])
         try:
             save_history(path, history)
         except TypeError, ValueError:  # JSON cannot represent every Python value

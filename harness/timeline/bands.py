@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
-from gong.harness.timeline.load import LOOP_GAPS
+from gong.harness.timeline.load import OWN_PAUSES
 lazy from gong.harness.formatting.text import detail_text, name_text
 lazy from gong.harness.timeline.declared import declared_by, family_of, is_crash, label_of
 lazy from gong.harness.timeline.results import (
@@ -31,8 +31,10 @@ NUMBERED_SHARD: Final = "#"
 """The prefix of a shard that gong has numbered, because the adapter does not name it."""
 KEY_SHARDS: Final = "key-shards"
 """The annotation whose value lists the keys of each shard."""
+NO_EVENTS: Final = (KEY_SHARDS, OWN_PAUSES)
+"""The annotations that only carry data, and whose times mean nothing."""
 TARGETS: Final = ("replica", "node", "target", "id", "replicas", "nodes", "targets")
-_BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares", "brief_event", LOOP_GAPS)
+_BOOKKEEPING: Final = ("starts", "ends", "nemesis", "declares", "brief_event")
 """The fields of a value that only gong's own rules read, and that are not shown as details."""
 REPLICA: Final = "replica"
 """The word before the number in the name of a replica."""
@@ -177,7 +179,7 @@ def read_run(annotations: Iterable[Event]) -> Faults:
     """Sort the annotations of one of gong's runs into bands, events and leaders."""
     reader = _RunReader()
     for event in annotations:
-        if event.time is not None and event.f is not None and event.f != KEY_SHARDS:
+        if event.time is not None and event.f is not None and event.f not in NO_EVENTS:
             reader.read(event, event.f, event.time)
     return reader.finish()
 

@@ -22,8 +22,8 @@ from msgspec import UNSET, structs
 
 from gong.harness.timeline.bands import (
     CLUSTER,
-    KEY_SHARDS,
     LEADERS,
+    NO_EVENTS,
     NO_LEADERS,
     Band,
     Collector,
@@ -82,7 +82,7 @@ def _actions(annotations: Iterable[Event]) -> Iterator[tuple[Event, Event | None
     completions: dict[int, Event] = {}
     invoked: dict[tuple[object, str], int] = {}
     for event in annotations:
-        if event.time is None or event.f is None or event.f == KEY_SHARDS:
+        if event.time is None or event.f is None or event.f in NO_EVENTS:
             continue
         if isinstance(event, Invocation):
             invoked[event.process, event.f] = len(events)

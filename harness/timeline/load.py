@@ -10,6 +10,8 @@ lazy from gong.history.analysis import NS_PER_S, Timings
 
 LOAD_ENDS: Final = "load-ends"
 """The annotation with which a run records that its clients send no more requests."""
+OWN_PAUSES: Final = "own-pauses"
+"""The annotation with which a run ends if gong's own loop has had gaps."""
 LOOP_GAPS: Final = "loop_gaps"
 """The field of that annotation with the start and the end of each period in which gong did not run."""
 
@@ -37,8 +39,8 @@ class Load(NamedTuple):
 
 
 def loop_gaps_of(history: History) -> list[tuple[int, int]]:
-    """Return the periods until the end of the load in which gong's own loop did not run."""
-    values = (each.value for each in history.annotations if each.f == LOAD_ENDS)
+    """Return the periods in which gong's own loop did not run."""
+    values = (each.value for each in history.annotations if each.f == OWN_PAUSES)
     listed = next((each.get(LOOP_GAPS) for each in values if isinstance(each, dict)), None)
     try:
         return convert(listed or [], list[tuple[int, int]])

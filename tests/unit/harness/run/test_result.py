@@ -230,7 +230,8 @@ def with_outages(run, *lengths_s, gaps_s=()):
         run.wait(length_s)
         run.get(0)
         run.mark("resume", node="n1", ends=number)
-    run.mark("load-ends", loop_gaps=gaps)
+    run.mark("load-ends")
+    run.mark("own-pauses", loop_gaps=gaps)
     run.mark("heal")
     run.get(0)
     return result_of(run, max_unavailable_s=2)[0]

@@ -55,7 +55,8 @@ def findings(tmp_path):
                         recorder.ok(request, second)
             if "gap_s" in header:
                 gap = [3 * 10**9, (3 + header["gap_s"]) * 10**9]
-                recorder.annotate("nemesis", "load-ends", {"loop_gaps": [gap]})
+                recorder.annotate("nemesis", "load-ends")
+                recorder.annotate("nemesis", "own-pauses", {"loop_gaps": [gap]})
         options = RunOptions(progress_within_s=promised_s)
         history = load(path)
         run = SimpleNamespace(
