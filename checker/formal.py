@@ -96,6 +96,8 @@ def verdict_on(case: Case) -> Verdict:
             if (advised := with_advice_on_keys(why, case.history)) is None:
                 raise
             raise advised from why
+        if isinstance(verdict, Undecided):
+            return verdict
         with pipeline.questioning(verdict):
             doubt = doubt_from(_readings(case, verdict), verdict, case)
     if doubt is None:

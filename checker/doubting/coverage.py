@@ -7,6 +7,7 @@ lazy from gong.checker.answers import Answer, is_number
 lazy from gong.checker.budget import Meter
 lazy from gong.checker.doubting.dependence import OPERATIONS_MIN, has_evidence
 lazy from gong.checker.guarantee import GuaranteeModel
+lazy from gong.checker.guarantees.tally import Tally
 lazy from gong.checker.input.beginning import InputRow, first_rows
 lazy from gong.checker.input.coverage import describe_failures, unsuccessful_kinds
 lazy from gong.checker.input.value_flow import flow_of
@@ -18,7 +19,7 @@ lazy from gong.checker.rows import recorded_calls
 lazy from gong.checker.stages.case import Case
 lazy from gong.checker.stages.doubts import guarding
 lazy from gong.checker.values import Value, token
-lazy from gong.checker.verdict import Linearizable, Valid
+lazy from gong.checker.verdict import Findings, Linearizable, Undecided, Valid
 lazy from gong.findings import Finding, Kind
 lazy from gong.history import History, Operation, Outcome
 
@@ -43,16 +44,16 @@ def _are_refusals(f: str, attempts: Sequence[Operation]) -> bool:
     return f in _CONDITIONAL and any(each.outcome is Outcome.FAILED for each in attempts)
 
 
-def without_result(case: Case, history: History, verdict: Linearizable | Valid) -> Finding | None:
+def without_result(
+    case: Case, history: History, verdict: Linearizable | Valid | Undecided
+) -> Finding | None:
     """Doubt a pass that a system would get although it discards all updates."""
+    if isinstance(verdict, Undecided) and verdict.doubt is Kind.NO_RESULT:
+        return None  # that is its own reason
+    findings = None if isinstance(verdict, Linearizable) else verdict.findings
     model, is_short = case.model, len(history.operations) < OPERATIONS_MIN
     if isinstance(model, GuaranteeModel):
-        if traits_of(model).is_transactional:
-            return _without_flow(history, model)
-        # Only a user's `decide` knows what its results are.
-        if is_short or not is_built_in(model) or not isinstance(verdict, Valid):
-            return None
-        return _without_change(history, model, verdict)
+        return _of_guarantee(history, model, findings)
     if traits_of(model).is_lock:
         return None
     if is_short:
@@ -70,6 +71,17 @@ def without_result(case: Case, history: History, verdict: Linearizable | Valid) 
         "no result depends on an update, so a system that discards all updates would pass too. "
         "Check that the history has updates, and that later reads use the same keys",
     )
+
+
+def _of_guarantee(history: History, model: Model, findings: Findings | None) -> Finding | None:
+    if isinstance(findings, Tally) and findings.lacking is not None:  # another reason came first
+        return Finding.doubt(Kind.NO_RESULT, findings.lacking)
+    if traits_of(model).is_transactional:
+        return _without_flow(history, model)
+    # Only a user's `decide` knows what its results are.
+    if len(history.operations) < OPERATIONS_MIN or not is_built_in(model) or findings is None:
+        return None
+    return _without_change(history, model, findings)
 
 
 def _returns_object_again(history: History, model: Model) -> bool:
@@ -120,11 +132,11 @@ def _says_more(row: InputRow, kind: Answer) -> bool:
     return kind is not Answer.DONE and isinstance(row.output, bool)
 
 
-def _without_change(history: History, model: Model, verdict: Valid) -> Finding | None:
+def _without_change(history: History, model: Model, findings: Findings) -> Finding | None:
     """The other guarantees require a write to be seen, or have no updates."""
     if model.name == "bank" and _has_constant_balances(history):
         text = "all reads returned the same balances, although transfers succeeded between them"
-    elif model.name == "mvcc-kv" and not _has_seen_rows(history, verdict):
+    elif model.name == "mvcc-kv" and not _has_seen_rows(history, findings):
         text = "no read or watch returned a row"
     else:
         return None
@@ -149,9 +161,9 @@ def _has_constant_balances(history: History) -> bool:
     return should_differ
 
 
-def _has_seen_rows(history: History, verdict: Valid) -> bool:
+def _has_seen_rows(history: History, findings: Findings) -> bool:
     """A delete may return the rows that it found, and a transaction's condition may need one."""
-    figures = verdict.findings.as_json()["figures"]
+    figures = findings.as_json()["figures"]
     if any(figures.get(f"{name}_count") for name in ("rows", "events", "initial_events")):
         return True
     for row in first_rows(history, len(history.operations)):

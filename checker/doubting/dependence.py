@@ -22,7 +22,7 @@ lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.counter import SumAfter, SumBefore
 lazy from gong.checker.models.set import SilentSet
 lazy from gong.checker.values import Value
-lazy from gong.checker.verdict import Linearizable, Valid
+lazy from gong.checker.verdict import Linearizable, Verdict
 lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.columns import NULL, OUTCOMES, Columns
 
@@ -36,16 +36,19 @@ _FIELDS_MAX: Final = 8
 """The number of fields of a result that are changed, each by itself. A model may ignore some."""
 
 
-def has_evidence(history: History, model: Model, verdict: Linearizable | Valid) -> bool:
+def has_evidence(history: History, model: Model, verdict: Verdict) -> bool:
     """Whether a result depends on an update, or a user's model could have refused a call, as a lock does."""
     if is_built_in(model):
         return _depends_on_update(history, model)
-    assert isinstance(verdict, Linearizable)
     if class_model(model) is None:  # the variant of a class has the same results
         model = model.reading(history.operations)
-    return _rejects_initially(history, model) or _can_refuse(
-        history.operations, verdict.witness.order, model
-    )
+    if _rejects_initially(history, model):
+        return True
+    if isinstance(verdict, Linearizable):
+        order = verdict.witness.order
+    else:  # an undecided check has no better order than that of the file
+        order = [o.index for o in watched(history.operations) if o.outcome is Outcome.OK]
+    return _can_refuse(history.operations, order, model)
 
 
 def _depends_on_update(history: History, model: Model) -> bool:

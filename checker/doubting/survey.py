@@ -15,14 +15,7 @@ lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import is_built_in
 lazy from gong.checker.stages.case import Case, well_formed
 lazy from gong.checker.stages.doubts import of_identities, of_unrecorded_calls
-lazy from gong.checker.verdict import (
-    Invalid,
-    Linearizable,
-    NotLinearizable,
-    Undecided,
-    Valid,
-    Verdict,
-)
+lazy from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Verdict
 lazy from gong.findings import Finding, Level
 lazy from gong.history import Operation
 lazy from gong.history.errors import OF_TORN_END
@@ -35,8 +28,6 @@ def doubts_about(
     **options: Any,  # noqa: ANN401 - those of `case_of`
 ) -> list[Finding]:
     """Return the doubts about a verdict that an earlier check with these arguments has given."""
-    if isinstance(verdict, Undecided):
-        return []
     return doubts_in(with_valid_history(case_of(history, model, **options)), verdict)
 
 
@@ -53,10 +44,9 @@ def with_valid_history(case: Case) -> Case:
 def doubts_in(case: Case, verdict: Verdict, *, only_invalidating: bool = False) -> list[Finding]:
     """Return the doubts about the verdict of a case, beginning with the suspected defects.
 
-    A violation has only those that would remain if the user accepted it.
+    A violation has only those that would remain if the user accepted it. An undecided verdict has those
+    of a pass, apart from its own reason, because accepting that reason must accept nothing else.
     """
-    if isinstance(verdict, Undecided):
-        return []
     if only_invalidating:
         return [*_invalidating(case, verdict)]
     with trusting_recorder_of(case.given):
@@ -80,14 +70,15 @@ def _doubts(case: Case, verdict: Verdict) -> Iterator[Finding]:
     yield from (unsuccessful := [*coverage.without_success(history, model)])
     yield from recording.of_calls(case, history)
     yield from of_unrecorded_calls(case, verdict)
-    if not isinstance(verdict, Linearizable | Valid):
+    if isinstance(verdict, NotLinearizable | Invalid):
         return
     yield from readings.of_readings(case, history, verdict)
     yield from recording.of_keys(history, model)
     yield from recording.of_times(history)
     empty = None
-    if not is_built_in(model) and isinstance(verdict, Linearizable):
+    if not is_built_in(model):
         yield from own_models.unchecked_results(history, model)
+    if not is_built_in(model) and isinstance(verdict, Linearizable):
         yield from of_identities(case, verdict)
         empty = own_models.rejects_nothing(verdict, history, case)
     if not unsuccessful:  # otherwise those are the cause, and one name accepts both

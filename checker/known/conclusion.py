@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Self
 
-lazy from gong.checker.doubting.survey import doubts_in
+lazy from gong.checker.doubting.survey import doubts_in, with_valid_history
 lazy from gong.checker.known.names import declaration_for_check
 lazy from gong.checker.known.violations import accepted_violations
 lazy from gong.checker.model import Model
@@ -44,7 +44,7 @@ class Declared:
 
     def _concluded(self, case: Case, verdict: Verdict) -> Verdict:
         if isinstance(verdict, Undecided):
-            return self._of_undecided(verdict)
+            return self._of_undecided(case, verdict)
         violations: list[KnownFailure] = []
         is_failed = isinstance(verdict, NotLinearizable | Invalid)
         if isinstance(verdict, NotLinearizable | Invalid) and self.declarations:
@@ -65,12 +65,21 @@ class Declared:
             known_failures=known,
         )
 
-    def _of_undecided(self, verdict: Undecided) -> Undecided:
+    def _of_undecided(self, case: Case, verdict: Undecided) -> Undecided:
         """Accept the reason, or name it as a doubt. A limit and an empty history need no such advice."""
-        remaining, known = self.sorted_out([Finding.doubt(verdict.doubt, verdict.reason)])
-        if known or verdict.doubt in (Kind.NOT_CHECKED, Kind.NO_RESULT):
+        reason = Finding.doubt(verdict.doubt, verdict.reason)
+        is_accepted = not self.sorted_out([reason])[0]
+        if not is_accepted and verdict.doubt in (Kind.NOT_CHECKED, Kind.NO_RESULT):
+            return verdict
+        # A limit may have ended the validation. If it has cut an iterator short, there is no history.
+        others = doubts_in(with_valid_history(case), verdict) if case.unread is None else []
+        remaining, known = self.sorted_out([reason, *others])
+        if not remaining:
             return replace(verdict, known_failures=known)
-        return replace(verdict, reason=self.reason(remaining), doubts=remaining, formal=verdict)
+        return replace(
+            verdict, reason=self.reason(remaining), doubts=remaining, formal=verdict,
+            doubt=Kind(remaining[0].kind), known_failures=known,
+        )  # fmt: skip
 
     def sorted_out(
         self, doubts: Iterable[Finding]

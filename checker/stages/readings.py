@@ -21,16 +21,16 @@ def doubt_from(readings: Iterable[Reading], verdict: Verdict, case: Case) -> Fin
     """Return the doubt of the first reading that is not shown to have this verdict.
 
     The readings of a pass get the rest of the budget. The explanation of a violation may have used that
-    up, so its readings get the budget anew.
+    up, so its readings get the budget anew. So do the readings of an undecided verdict, which are no
+    doubt if they pass.
     """
     is_valid = holds(verdict)
-    if is_valid is None:
-        return None
     meter = case.meter if is_valid else Meter(case.meter.budget)
     for reading in readings:
-        if holds(other := _verdict_in(reading, case, meter.rest())) is not is_valid:
+        is_other_valid = holds(other := _verdict_in(reading, case, meter.rest()))
+        if is_other_valid is not is_valid and not (is_valid is None and is_other_valid):
             text = reading.text(other)
-            return Finding.doubt(reading.kind, text, reading.subject, invalidates=not is_valid)
+            return Finding.doubt(reading.kind, text, reading.subject, invalidates=is_valid is False)
     return None
 
 

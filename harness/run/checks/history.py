@@ -36,7 +36,7 @@ from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable, Statistics, formal_verdict
-from gong.findings import UNLESS_FAILED, Finding, Kind, Level
+from gong.findings import UNLESS_FAILED, Column, Finding, Kind, Level
 from gong.harness.errors import Mistake, TooFewEffects, UserCodeError
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import Checked, EndedRun, findings, hints
@@ -50,6 +50,7 @@ from gong.harness.run.checks.invariants import (
 )
 from gong.harness.run.checks.mistakes import UPDATES, find_mistake
 from gong.harness.run.observations import Observed
+from gong.harness.run.stored.changes import read_changes
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.timeline.fault_context import with_faults
 from gong.harness.user_code import compared_strings, with_place
@@ -85,6 +86,7 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
         is_own = run.checked.has_broken_invariant
         kind = Kind.BROKEN_INVARIANT if is_own else Kind.VIOLATION
         yield Finding(Level.VIOLATION, "", kind=kind)  # the counterexample explains it
+        yield from _remark_on_silence(run)
         return
     why = run.verdict.reason if isinstance(run.verdict, Undecided) else None
     if (alarm := run.observed.streaming.alarm) is not None:
@@ -108,6 +110,25 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
         # A search gives up if its first runs all have this kind of finding.
         yield Finding(Level.INCONCLUSIVE, "no request had an effect", kind=Kind.NEVER_WORKED)
     yield from hints([late_work(quiet)], ["passed"])
+
+
+def _remark_on_silence(run: EndedRun) -> Iterator[Finding]:
+    """A client's method may lack its `return`, unless shrinking has removed the calls that had results."""
+    verdict, operations, workload = run.verdict, run.history.operations, run.test.own_workload
+    if not (isinstance(verdict, NotLinearizable | Invalid) and verdict.counterexample.operations):
+        return
+    name = operations[verdict.counterexample.operation].f
+    invariants = workload.invariants if workload else ()
+    counted = [each.request for each in invariants if isinstance(each, Effects)]
+    if name in (*UPDATES, *counted) or not run.observed.start.client:
+        return
+    is_silent = all(o.output is None for o in operations if o.f == name)
+    if is_silent and not read_changes(run.directory.path).has_less_load:
+        yield Finding(
+            Level.NOTE,
+            f"Every {name} returned None. If it should have a result, check that the client's "
+            "method returns it.",
+        )
 
 
 def _doubts(run: EndedRun) -> Iterator[Finding]:
@@ -148,9 +169,9 @@ def check_run(
             verdict, doubts = _check_with_model(workload, options, history, checked)
         else:
             verdict = with_faults(formal_verdict(by_model), history, model_used(workload, history))
-            doubts = []  # `check_history` reports the doubt of a verdict that is itself undecided
-            if isinstance(by_model, Undecided) and not isinstance(verdict, Undecided):
-                doubts = [*by_model.doubts]
+            doubts = [*by_model.doubts] if isinstance(by_model, Undecided) else []
+            if isinstance(verdict, Undecided):  # `check_history` reports its own reason
+                doubts = [each for each in doubts if each.text != verdict.reason]
             checked.guarantee = history.header.get("consistency") or "linearizable"
         # An invariant may compare the updates with the final state, although they have no results.
         checked.doubts += (d for d in doubts if not (invariants and d.kind is Kind.NO_RESULT))
@@ -181,15 +202,6 @@ def _questioned(
         checked.hints.append(verdict.caveat)
     elif isinstance(verdict, NotLinearizable) and verdict.confirmation and not verdict.is_confirmed:
         checked.notes.append(verdict.confirmation)
-    if isinstance(verdict, NotLinearizable | Invalid) and verdict.counterexample.operations:
-        name = history.operations[verdict.counterexample.operation].f
-        is_silent = all(o.output is None for o in history.operations if o.f == name)
-        counted = [each.request for each in invariants if isinstance(each, Effects)]
-        if is_silent and name not in (*UPDATES, *counted) and observed.start.client:
-            checked.notes.append(
-                f"Every {name} returned None. If it should have a result, check that the client's "
-                "method returns it."
-            )
     return verdict
 
 
@@ -216,9 +228,13 @@ def _check_with_model(
         doubts: list[Finding] = []
         with surviving("look for doubts about the verdict"):
             for name, each in verdicts.items():
-                doubts += doubts_about(each, history, model, budget=budget, consistency=name)
+                if not isinstance(each, Undecided) or _may_be_accepted(each):
+                    doubts += doubts_about(each, history, model, budget=budget, consistency=name)
     checked.guarantee = worst(verdicts)
     verdict = verdicts.pop(checked.guarantee)
+    if isinstance(verdict, Undecided) and _may_be_accepted(verdict):
+        others = (each for each in verdicts.values() if isinstance(each, Undecided))
+        doubts += (_reason_of(each) for each in others if each.reason != verdict.reason)
     checked.notes += (
         f"Also checked: {name} {OUTCOMES[holds(other)]}." for name, other in verdicts.items()
     )
@@ -228,6 +244,17 @@ def _check_with_model(
             "damaged data, make the client return None for a missing value, and raise errors."
         )
     return verdict, [*dict.fromkeys(doubts)]
+
+
+def _may_be_accepted(verdict: Undecided) -> bool:
+    """Whether a declaration can turn it into the pass of a run, which its other doubts must prevent."""
+    return (Column.CHECK | Column.RUN) in verdict.doubt.columns and not verdict.lacks_operations
+
+
+def _reason_of(verdict: Undecided) -> Finding:
+    return Finding.doubt(
+        verdict.doubt if _may_be_accepted(verdict) else Kind.NOT_CHECKED, verdict.reason
+    )
 
 
 def guarantees_of(

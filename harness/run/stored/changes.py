@@ -88,6 +88,11 @@ class Changes(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unkn
     shrunk_from: str | None = None
     """The size of the original in words, if this run is the result of shrinking it."""
 
+    @property
+    def has_less_load(self) -> bool:
+        """Whether some requests of the original are missing."""
+        return self.load_s is not None or self.kept is not None or bool(self.removed)
+
 
 def read_changes(run: Path) -> Changes:
     """Return the changes of a run directory. Most runs have none. Raises InputError."""

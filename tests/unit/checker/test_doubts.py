@@ -174,7 +174,11 @@ TIED = [each | {"call": 20, "return": 20} for each in (done("write", 2), READ)]
 OPEN_VERDICTS = {
     "unreliable times": ("register", [WRITE, *TIED], {"consistency": "sequential"}),
     "unchecked result": ("counter", [done("add", 1, 5), done("add", 1, 5)], {}),
-    "unchecked result: without an ID": ("unique-ids", [done("generate")], {}),
+    "unchecked result: without an ID": (
+        "unique-ids",
+        [done("generate"), done("generate", None, 1)],
+        {},
+    ),
     "no result": ("register", [WRITE | {"status": "info"}], {}),
     "not checked": ("kv", [WRITE, READ], {"budget": gong.Budget(time_limit_s=1e-9)}),
 }
@@ -188,6 +192,44 @@ def test_an_undecided_verdict_is_accepted_only_by_its_own_name(name):
     verdict = gong.check(history, model, known_failure=others, **options)
     assert (verdict.outcome, verdict.doubt) == ("undecided", name.partition(":")[0])
     assert gong.check(history, model, known_failure=name, **options).outcome == "passed"
+
+
+NO_TIME = {"budget": gong.Budget(time_limit_s=1e-9)}
+SUMS = [done("add", 1, 5), done("add", 1, 5)]
+REFUSED = [done("read", process=1, status="fail", error="busy")] * 10
+HIDDEN = [
+    ("unchecked result", "no success", "counter", [*SUMS, *REFUSED], {}),
+    ("unchecked result", "no result", "unique-ids", [done("generate")], {}),
+    ("no result", "no success", "register", REFUSED, {}),
+    ("not checked", "no result", "register", [WRITE], NO_TIME),
+    ("not checked", "unclear keys", "kv", [WRITE, READ, WRITE | {"key": "x"}], NO_TIME),
+    (
+        "unreliable times",
+        "not found",
+        "register",
+        [WRITE, *TIED, done("read", call=40, status="fail", error="not found") | {"return": 50}],
+        {"consistency": "sequential"},
+    ),
+]
+
+
+@pytest.mark.parametrize(("reason", "other", "model", "records", "options"), HIDDEN)
+def test_an_accepted_reason_hides_no_other_doubt(reason, other, model, records, options):
+    history = gong.load(io.BytesIO(text_of(*records).encode()))
+    verdict = gong.check(history, model, known_failure=reason, **options)
+    assert (verdict.outcome, [each.kind for each in verdict.doubts]) == ("undecided", [other])
+    assert [each.anomaly for each in verdict.known_failures] == [reason]
+    with pytest.raises(AssertionError, match=f'known_failure="{other}"'):
+        gong.assert_consistent(history, model, known_failure=reason, **options)
+    assert gong.check(history, model, known_failure=[reason, other], **options)
+
+
+def test_the_command_keeps_the_other_doubts_of_an_accepted_reason(capsys, tmp_path):
+    (file := tmp_path / "history.jsonl").write_text(text_of(*SUMS, *REFUSED))
+    command = "check", file, "--model", "counter", "--known-failure", "unchecked result"
+    result = caller(capsys)(*command)
+    assert (result.code, '--known-failure "no success"' in result.out) == (2, True)
+    assert caller(capsys)(*command, "--known-failure", "no success").code == 0
 
 
 def test_the_command_names_the_doubt_of_an_undecided_verdict_once(capsys, tmp_path):
