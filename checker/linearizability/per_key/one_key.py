@@ -6,8 +6,7 @@ from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted,
 from gong.checker.linearizability.search.general import OutOfBudget
 lazy from gong.checker.budget import Meter
 lazy from gong.checker.limits import LimitReached, StoppedAt, limited, watched
-lazy from gong.checker.linearizability import lazy_engines
-lazy from gong.checker.linearizability.plan import key_engines, plan_of
+lazy from gong.checker.linearizability import lazy_engines, plan
 lazy from gong.checker.linearizability.search.coupled_keys import CoupledKeys
 lazy from gong.checker.model import Model
 lazy from gong.history import Operation
@@ -30,13 +29,13 @@ def search_key(
     part: Sequence[Operation], model: Model, meter: Meter, search: str = "auto"
 ) -> tuple[str, Found]:
     """Run the search that the model's plan names, which accepts any history."""
-    planned = plan_of(model.part if isinstance(model, CoupledKeys) else model).search
+    planned = plan.plan_of(model.part if isinstance(model, CoupledKeys) else model).search
     return lazy_engines.search(planned)(part, model, meter, search)
 
 
 def try_engines(part: Sequence[Operation], model: Model, meter: Meter) -> tuple[str, Found] | None:
     """Return the label and result of the first engine that does not decline, or None if all decline."""
-    for number, engine in enumerate(key_engines(model)):
+    for number, engine in enumerate(plan.key_engines(model)):
         try:
             with limited(meter):
                 listed = part if isinstance(part, list) else [*watched(part)]

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from gong.checker.linearizability import columnar
+from gong.checker.linearizability.shrink.cut_down import cut_down_within
 from gong.harness.cli import ExitCode, main
 from gong.history import Operation
 from gong.history.columns import OperationsView
@@ -134,16 +135,19 @@ def test_json_of_a_linearizable_history_has_neither_reason_nor_counterexample(
 def test_a_large_history_is_checked_without_an_object_per_operation(
     gong_check: GongCheck, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_broken: bool
 ) -> None:
-    """The core comes from the engine; nobody cuts again, nor asks for weaker orders."""
+    """Only the engine's excerpt is shrunk, and gong does not check weaker orders."""
 
     def refuse(_: OperationsView) -> Iterator[Operation]:
         pytest.fail("all operations became objects")
 
-    def cut_again(*_: object, **__: object) -> None:
-        pytest.fail("a violation that has its core was cut again")
+    def cut_down(meter, operations, verdict, *others):
+        assert not verdict.counterexample.core, "a violation that has its core was cut again"
+        shrunk.append(len(operations))
+        return cut_down_within(meter, operations, verdict, *others)
 
+    shrunk = []
     monkeypatch.setattr(OperationsView, "__iter__", refuse)
-    monkeypatch.setattr("gong.checker.cut_down", cut_again)
+    monkeypatch.setattr("gong.checker.stages.confirmation.cut_down_within", cut_down)
     line = '{{"process":0,"f":"{}","{}":{},"call":{},"return":{}}}\n'
     path, count = tmp_path / "large.jsonl", 200_001
     with path.open("w") as file:
@@ -155,6 +159,8 @@ def test_a_large_history_is_checked_without_an_object_per_operation(
     assert found["operations"] == count
     assert found["warnings"] == []
     if is_broken:
+        (size,) = shrunk
+        assert size < 10
         assert count - 1 in found["counterexample"]["core"]
         assert found["counterexample"]["is_minimal"]
         assert found["also"] == {"sequential": None}
