@@ -1,9 +1,10 @@
 """Build a counterexample from sentences that the caller has already written."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
+from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep, unexplained
 from gong.history import Operation
-lazy from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording.phrases import is_over
 lazy from gong.checker.explain.wording.timeline import THEN, where
 lazy from gong.checker.values import Value, show
@@ -11,6 +12,24 @@ lazy from gong.checker.verdict import Counterexample
 
 Line = tuple[Operation, str]
 """An operation of an explanation, and what to say about it."""
+
+
+def worded(
+    culprit: Operation,
+    words: Callable[[], Counterexample],
+    anomaly: Anomaly | str = Anomaly.NO_VALID_ORDER,
+) -> Counterexample:
+    """Return `words()` for a violation that is established. After a bug, only the culprit is left."""
+    with optional("explain the verdict"):
+        return words()
+    return without_words(culprit, anomaly)  # type: ignore[unreachable]
+
+
+def without_words(
+    culprit: Operation, anomaly: Anomaly | str = Anomaly.NO_VALID_ORDER
+) -> Counterexample:
+    """Return the counterexample of a violation whose explanation a bug in gong has prevented."""
+    return Counterexample.of(culprit, (), unexplained(anomaly))
 
 
 def counterexample_of(

@@ -35,6 +35,15 @@ _NEIGHBOURS: Final = 16
 """How many results before an update, and how many after it, may show its change."""
 
 
+def may_hide(model: Model) -> bool:
+    """Whether a completed operation may change the model's state in a way that no result shows.
+
+    In a model with versions, a get or a refused cas may only reveal the version of a write whose outcome
+    is unknown. The states of the other built-in models hold nothing but what clients can see.
+    """
+    return not is_built_in(model) or traits_of(model).has_versions
+
+
 class Visibility:
     """Says whether a result shows the change that a completed update of one object makes.
 
@@ -55,10 +64,10 @@ class Visibility:
 
     def shows(self, update: Operation, before: State, after: State) -> bool:
         """Whether the change from `before` to `after` needs a number of its own."""
+        if not may_hide(self._model):
+            return True
         if is_built_in(self._model):
-            # A get or a refused cas may reveal the version of a write whose outcome is unknown.
-            only_reveals = update.f in READS or update.is_mismatch
-            return not (only_reveals and traits_of(self._model).has_versions)
+            return not (update.f in READS or update.is_mismatch)
         if (name := (update.index, before, after)) not in self._known:
             at, model = self._positions[update.index], self._model
             near = (

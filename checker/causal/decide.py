@@ -5,6 +5,7 @@ from typing import Final
 
 lazy from gong.checker.causal.explain import Explainer
 lazy from gong.checker.causal.sessions import INITIAL, Sessions
+lazy from gong.checker.counterexamples import worded
 lazy from gong.checker.errors import UnsupportedError
 lazy from gong.checker.explain.wording.timeline import place
 lazy from gong.checker.guarantees.tally import Tally
@@ -61,14 +62,20 @@ def check_causal(
 
 def _violation(sessions: Sessions, model: Model, engine: str) -> Counterexample | None:
     if sessions.unwritten:
-        return Explainer(sessions, model).unwritten(sessions.unwritten[0])
+        read = sessions.unwritten[0]
+        return worded(sessions.operations[read], lambda: Explainer(sessions, model).unwritten(read))
     if not sessions.sources:
         return None
     found = causal_violation(History(operations=[*_transactions(sessions)]), engine)
     if found is None:
         return None
-    proof, explainer = found.examples[0], Explainer(sessions, model)
+    proof = found.examples[0]
     assert isinstance(proof, Proof), f"{found.name} needs a transaction of several operations"
+    last = max(edge.source for edge in proof.cycles[0])
+    return worded(sessions.operations[last], lambda: _explained(proof, Explainer(sessions, model)))
+
+
+def _explained(proof: Proof, explainer: Explainer) -> Counterexample:
     missed = [(e.target, e.source) for cycle in proof.cycles for e in cycle if e.kind == RW]
     if not missed:
         return explainer.cycle(proof.cycles[0][0].source)

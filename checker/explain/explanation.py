@@ -70,3 +70,10 @@ class Explanation:
         """Return the whole text, with one line for each step."""
         steps = (f"  {number}. {step.text}" for number, step in enumerate(self.steps, start=1))
         return "\n".join(filter(None, (self.headline, *steps, self.reason)))
+
+
+def unexplained(anomaly: Anomaly | str = Anomaly.NO_VALID_ORDER) -> Explanation:
+    """Return what stands for the explanation of a violation if a bug in gong has prevented it."""
+    title = anomaly[:1].upper() + anomaly[1:]
+    headline = f"{title}: a bug in gong has prevented the explanation."
+    return Explanation(anomaly=anomaly, headline=headline)

@@ -49,17 +49,18 @@ class AtLeastOnceQueue(GuaranteeModel):
         """Check that every acknowledged message was delivered, and that none was invented."""
         groups = by_key(rows_of(history, self))
         tally = Tally()
-        for group in groups:
-            _check_queue(group, tally)
-        tally.require_acknowledged("enqueue")
-        tally.summarize(
-            "Messages", "attempted", "acknowledged", "delivered", "lost", "unexpected",
-            "duplicated", "recovered", "undelivered",
-        )  # fmt: skip
-        if tally.count("undelivered") and tally.lacking is None:
-            tally.summary.append(
-                "Dequeues with unknown outcome may have taken the undelivered ones."
-            )
+        with tally.keeping_anomalies():
+            for group in groups:
+                _check_queue(group, tally)
+            tally.require_acknowledged("enqueue")
+            tally.summarize(
+                "Messages", "attempted", "acknowledged", "delivered", "lost", "unexpected",
+                "duplicated", "recovered", "undelivered",
+            )  # fmt: skip
+            if tally.count("undelivered") and tally.lacking is None:
+                tally.summary.append(
+                    "Dequeues with unknown outcome may have taken the undelivered ones."
+                )
         return tally.verdict(guarantee, len(groups))
 
 
@@ -122,7 +123,7 @@ def _check_queue(group: Sequence[Row], tally: Tally) -> None:
     tally.add_items("duplicated", key, duplicated)
     tally.add_items("recovered", key, [*((unsettled & attempted) - acknowledged).elements()])
     _check_missing(group, [*(missing - delivered).elements()], started, delivered, tally)
-    if unexpected and tally.is_first(Anomaly.NEVER_WRITTEN, len(unexpected)):
+    if unexpected and tally.is_first(Anomaly.NEVER_WRITTEN, unexpected[0][1], len(unexpected)):
         message, operation = unexpected[0]
         tally.explain(
             Anomaly.NEVER_WRITTEN,
@@ -161,7 +162,7 @@ def _check_missing(
     if missing and why:
         count = count_of(len(missing), "acknowledged message")
         tally.lacks(key, f"the history shows no delivery of {count}, but {why}")
-    elif is_certain and tally.is_first(Anomaly.LOST_MESSAGE, len(missing)):
+    elif is_certain and tally.is_first(Anomaly.LOST_MESSAGE, drains[-1], len(missing)):
         message, shown = missing[0], show(missing[0])
         same = [o for o in watched(enqueues) if token(o.value) == message]
         reason = f"No dequeue or drain delivered {shown}."

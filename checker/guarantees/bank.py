@@ -59,33 +59,38 @@ class Bank(GuaranteeModel):
         groups = by_key(rows_of(history, self))
         opening: _Opening = self.initial or _Opening()
         tally = Tally(figures={"totals": []})
-        is_tested = False
-        for group in groups:
-            reads = [o for o in group if o.f in READS and o.is_ok]
-            transfers = [o for o in group if o.f == "transfer" and o.is_ok]
-            totals = [_checked_total(read, opening, guarantee, tally) for read in watched(reads)]
-            _compare_totals(reads, totals, opening.total, tally)
-            tally.add("checked", len(reads))
-            if transfers and len(reads) > (opening.total is None):
-                is_tested |= any(o.output and o.end > transfers[0].call for o in reads)
-        if not is_tested:
-            tally.lacks(
-                None,
-                "the history proves nothing: it needs a successful transfer, a later read of the "
-                "balances, and another read or the initial total to compare that read with",
-            )
-        tally.add("unbalanced", tally.counts.get(WRONG_TOTAL, 0))
-        tally.summarize("Reads", "checked", "unbalanced", "overdrawn")
-        if opening.total is None and (found := tally.figures["totals"]):
-            total = f"total of {found[0]['expected']}" if len(found) == 1 else "total of each key"
-            tally.summary.append(
-                f"The {total} is that of the first read; pass --initial to set it."
-            )
-        if guarantee != NO_OVERDRAFT and tally.count("overdrawn"):
-            tally.summary.append(
-                f"Negative balances are allowed; pass --consistency {NO_OVERDRAFT} to forbid them."
-            )
+        with tally.keeping_anomalies():
+            _check_accounts(groups, opening, guarantee, tally)
         return tally.verdict(guarantee, len(groups))
+
+
+def _check_accounts(
+    groups: Sequence[Sequence[Row]], opening: _Opening, guarantee: str, tally: Tally
+) -> None:
+    is_tested = False
+    for group in groups:
+        reads = [o for o in group if o.f in READS and o.is_ok]
+        transfers = [o for o in group if o.f == "transfer" and o.is_ok]
+        totals = [_checked_total(read, opening, guarantee, tally) for read in watched(reads)]
+        _compare_totals(reads, totals, opening.total, tally)
+        tally.add("checked", len(reads))
+        if transfers and len(reads) > (opening.total is None):
+            is_tested |= any(o.output and o.end > transfers[0].call for o in reads)
+    if not is_tested:
+        tally.lacks(
+            None,
+            "the history proves nothing: it needs a successful transfer, a later read of the "
+            "balances, and another read or the initial total to compare that read with",
+        )
+    tally.add("unbalanced", tally.counts.get(WRONG_TOTAL, 0))
+    tally.summarize("Reads", "checked", "unbalanced", "overdrawn")
+    if opening.total is None and (found := tally.figures["totals"]):
+        total = f"total of {found[0]['expected']}" if len(found) == 1 else "total of each key"
+        tally.summary.append(f"The {total} is that of the first read; pass --initial to set it.")
+    if guarantee != NO_OVERDRAFT and tally.count("overdrawn"):
+        tally.summary.append(
+            f"Negative balances are allowed; pass --consistency {NO_OVERDRAFT} to forbid them."
+        )
 
 
 def _by_account(value: Value) -> Mapping[Hashable, Value] | None:
@@ -99,7 +104,7 @@ def _checked_total(read: Row, opening: _Opening, guarantee: str, tally: Tally) -
     """Report what is wrong with single accounts. Return the total, unless a balance is null."""
 
     def report(anomaly: str, account: Hashable, problem: str, rule: str) -> None:
-        if tally.is_first(anomaly):
+        if tally.is_first(anomaly, read):
             step = read, f"a read returned {show(read.output)}"
             tally.explain(anomaly, read.key, f"account {show(account)} {problem}", [step], rule)
 
@@ -134,8 +139,10 @@ def _compare_totals(
     tally.figures["totals"].append(
         {"key": key, "expected": expected, "least": min(counts), "most": max(counts)}
     )
-    if (wrong := counts.total() - counts[expected]) and tally.is_first(WRONG_TOTAL, wrong):
-        first = next(at for at, total in enumerate(totals) if total not in (expected, None))
+    if not (wrong := counts.total() - counts[expected]):
+        return
+    first = next(at for at, total in enumerate(totals) if total not in (expected, None))
+    if tally.is_first(WRONG_TOTAL, reads[first], wrong):
         shown = [*[at for at in range(first) if totals[at] == expected][-1:], first]
         tally.explain(
             WRONG_TOTAL,

@@ -38,12 +38,13 @@ class CounterBounds(WeakCounter):
         """Check every successful read against its bounds."""
         groups = by_key(rows_of(history, self))
         tally = Tally()
-        for group in groups:
-            _check_counter(group, self.initial or 0, tally)
-        if not tally.count("after_an_add"):
-            tally.lacks(None, "no read succeeded after an add, so the history proves nothing")
-        tally.add("out_of_bounds", tally.counts.get(OUT_OF_BOUNDS, 0))
-        tally.summarize("Reads", "checked", "after_an_add", "out_of_bounds")
+        with tally.keeping_anomalies():
+            for group in groups:
+                _check_counter(group, self.initial or 0, tally)
+            if not tally.count("after_an_add"):
+                tally.lacks(None, "no read succeeded after an add, so the history proves nothing")
+            tally.add("out_of_bounds", tally.counts.get(OUT_OF_BOUNDS, 0))
+            tally.summarize("Reads", "checked", "after_an_add", "out_of_bounds")
         return tally.verdict(guarantee, len(groups))
 
 
@@ -61,7 +62,7 @@ def _check_counter(group: Sequence[Row], initial: int, tally: Tally) -> None:
         least = initial + done_positive[before] + started_negative[started]
         most = initial + done_negative[before] + started_positive[started]
         total = total_of(read)
-        if not least <= total <= most and tally.is_first(OUT_OF_BOUNDS):
+        if not least <= total <= most and tally.is_first(OUT_OF_BOUNDS, read):
             bound = f"at least {least}" if total < least else f"at most {most}"
             steps = [(add, f"add {add.value} completed") for add in done[:before][-1:]]
             tally.explain(

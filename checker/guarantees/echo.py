@@ -27,20 +27,21 @@ class Echo(GuaranteeModel):
         operations, tally = rows_of(history, self), Tally()
         done = [operation for operation in operations if operation.is_ok]
         wrong = [each for each in watched(done) if not _is_faithful(each)]
-        if wrong and tally.is_first(WRONG_ECHO, len(wrong)):
-            first = wrong[0]
-            tally.explain(
-                WRONG_ECHO,
-                first.key,
-                "a response differs from its request",
-                [(first, f"echo {show(first.value)} returned {show(first.output)}")],
-                "Each call of echo must return its argument.",
-            )
-        tally.add("attempted", len(operations))
-        tally.add("acknowledged", len(done))
-        tally.require_acknowledged("echo")
-        tally.add("wrong", len(wrong))
-        tally.summarize("Echoes", "attempted", "acknowledged", "wrong")
+        with tally.keeping_anomalies():
+            if wrong and tally.is_first(WRONG_ECHO, wrong[0], len(wrong)):
+                first = wrong[0]
+                tally.explain(
+                    WRONG_ECHO,
+                    first.key,
+                    "a response differs from its request",
+                    [(first, f"echo {show(first.value)} returned {show(first.output)}")],
+                    "Each call of echo must return its argument.",
+                )
+            tally.add("attempted", len(operations))
+            tally.add("acknowledged", len(done))
+            tally.require_acknowledged("echo")
+            tally.add("wrong", len(wrong))
+            tally.summarize("Echoes", "attempted", "acknowledged", "wrong")
         return tally.verdict(guarantee, keys=1)
 
 

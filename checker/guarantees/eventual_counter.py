@@ -67,25 +67,26 @@ class EventualCounter(WeakCounter):
         declared = declared_final(history, groups)
         initial: int = self.initial or 0
         tally = Tally(figures={"totals": []})
-        for group in groups:
-            adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
-            finals = final_reads(group, declared)
-            if adds and not finals:
-                tally.lacks(group[0].key, why_no_final_read(group, declared))
-            _check_final_reads(group[0], adds, finals, initial, tally)
-            skipped = {read.index for read in finals}
-            reads = [o for o in group if o.f in READS and o.is_ok]
-            earlier = [read for read in reads if read.index not in skipped]
-            _check_bounds(adds, earlier, initial, tally)
-        tally.require_acknowledged("add")
-        tally.summarize("Adds", "acknowledged", "unknown")
-        if len(groups) == 1 and (totals := tally.figures["totals"][0])["final_reads"]:
-            values = ", ".join(map(str, dict.fromkeys(totals["final_reads"])))
-            tally.summary.append(
-                f"The acknowledged adds sum to {totals['acknowledged']}, and "
-                f"{count_of(len(totals['final_reads']), 'final read')} returned {values}."
-                + initial_remark(initial)
-            )
+        with tally.keeping_anomalies():
+            for group in groups:
+                adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
+                finals = final_reads(group, declared)
+                if adds and not finals:
+                    tally.lacks(group[0].key, why_no_final_read(group, declared))
+                _check_final_reads(group[0], adds, finals, initial, tally)
+                skipped = {read.index for read in finals}
+                reads = [o for o in group if o.f in READS and o.is_ok]
+                earlier = [read for read in reads if read.index not in skipped]
+                _check_bounds(adds, earlier, initial, tally)
+            tally.require_acknowledged("add")
+            tally.summarize("Adds", "acknowledged", "unknown")
+            if len(groups) == 1 and (totals := tally.figures["totals"][0])["final_reads"]:
+                values = ", ".join(map(str, dict.fromkeys(totals["final_reads"])))
+                tally.summary.append(
+                    f"The acknowledged adds sum to {totals['acknowledged']}, and "
+                    f"{count_of(len(totals['final_reads']), 'final read')} returned {values}."
+                    + initial_remark(initial)
+                )
         return tally.verdict(guarantee, len(groups))
 
 
@@ -138,7 +139,7 @@ def _check_final_reads(
                 f"the {len(unknown)} adds with unknown outcome have too many possible sums to tell "
                 f"whether {total} is a possible total; use smaller amounts",
             )
-        elif not is_possible and tally.is_first(WRONG_TOTAL):
+        elif not is_possible and tally.is_first(WRONG_TOTAL, read):
             reason = (
                 f"The sum of the {count_of(len(acknowledged), 'acknowledged add')} is {certain}."
             )
@@ -165,7 +166,7 @@ def _check_bounds(adds: Sequence[Row], reads: Sequence[Row], initial: int, tally
     for read in watched(reads):
         started, total = bisect_left(calls, read.end), total_of(read)
         least, most = initial + negative[started], initial + positive[started]
-        if not least <= total <= most and tally.is_first(Anomaly.OVERCOUNT):
+        if not least <= total <= most and tally.is_first(Anomaly.OVERCOUNT, read):
             tally.explain(
                 Anomaly.OVERCOUNT,
                 read.key,

@@ -60,18 +60,19 @@ class EventualSet(GuaranteeModel):
         declared = declared_final(history, groups)
         tally = Tally()
         latencies: list[float] = []
-        for group in groups:
-            one = _OneSet(group, tally)
-            lost = one.find_lost(declared, needs_final_read=self.needs_final_read)
-            one.find_unexpected()
-            latencies += one.classify(lost)
-        if not tally.count("stable"):
-            tally.lacks(None, "the last read contains no element, so it proves nothing")
-        tally.summarize(
-            "Elements", "attempted", "stable", "lost", "stale", "never_read", "unexpected",
-            "duplicated",
-        )  # fmt: skip
-        _add_latencies(tally, sorted(latencies) if history.has_times else [])
+        with tally.keeping_anomalies():
+            for group in groups:
+                one = _OneSet(group, tally)
+                lost = one.find_lost(declared, needs_final_read=self.needs_final_read)
+                one.find_unexpected()
+                latencies += one.classify(lost)
+            if not tally.count("stable"):
+                tally.lacks(None, "the last read contains no element, so it proves nothing")
+            tally.summarize(
+                "Elements", "attempted", "stable", "lost", "stale", "never_read", "unexpected",
+                "duplicated",
+            )  # fmt: skip
+            _add_latencies(tally, sorted(latencies) if history.has_times else [])
         return tally.verdict(guarantee, len(groups))
 
 
@@ -126,7 +127,7 @@ class _OneSet:
                 lost |= dict.fromkeys(missing, read)
                 left = {element: left[element] for element in left if element not in lost}
         self._tally.add_items("lost", self._key, list(lost))
-        if lost and self._tally.is_first(Anomaly.LOST_WRITE, len(lost)):
+        if lost and self._tally.is_first(Anomaly.LOST_WRITE, next(iter(lost.values())), len(lost)):
             self._explain_loss(*next(iter(lost.items())), is_early=is_early)
         if not finals and self._known:
             last = tokens_in(self._reads[-1]) if self._reads and not declared else ()
@@ -153,7 +154,9 @@ class _OneSet:
         """Report the elements that were read although no add of them had started."""
         found = self._unexpected
         self._tally.add_items("unexpected", self._key, list(found))
-        if found and self._tally.is_first(Anomaly.NEVER_WRITTEN, len(found)):
+        if found and self._tally.is_first(
+            Anomaly.NEVER_WRITTEN, next(iter(found.values())), len(found)
+        ):
             element, read = next(iter(found.items()))
             self._tally.explain(
                 Anomaly.NEVER_WRITTEN,

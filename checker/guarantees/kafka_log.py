@@ -19,6 +19,7 @@ lazy from gong.checker.guarantees.kafka.contents import (
 )
 lazy from gong.checker.guarantees.kafka.cycles import Dependencies
 lazy from gong.checker.guarantees.kafka.delivery import find_lost
+lazy from gong.checker.guarantees.kafka.logs import Logs
 lazy from gong.checker.guarantees.kafka.order import (
     NONMONOTONIC_POLL,
     NONMONOTONIC_SEND,
@@ -45,36 +46,42 @@ class KafkaLog(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that the sends, polls and commits of each key fit one log."""
         logs, tally = logs_of(history, self), Tally()
-        dependencies = Dependencies(logs, isolates_writes=guarantee == _WRITE_ISOLATED)
-        for log in logs:
-            committed = logs.committed(log)
-            tally.add("attempted", len(log.sends) + len(log.failed_sends))
-            unknown = sum(not send.operation.is_ok for send in log.vague_sends)
-            tally.add("acknowledged", len(log.sends) - unknown)
-            tally.add("polled", len(set(log.offsets)))
-            # A wrong offset also causes the later anomalies, so it is the one to show first.
-            at = place_messages(log, committed, tally)
-            find_uncommitted(logs, log, tally)
-            find_duplicates(log, committed, at, tally)
-            find_lost(logs, log, committed, tally)
-            check_polls(logs, log, committed, at, tally)
-            check_sends(log, committed, tally)
-            check_commits(log, tally)
-            dependencies.add(log, committed)
-        dependencies.report_cycles(tally)
+        with tally.keeping_anomalies():
+            _check_logs(logs, guarantee, tally)
+            _summarize(logs, tally)
         if logs.contradiction is not None:
-            return _only_nonmonotonic(logs.contradiction, tally).verdict(
-                guarantee, len(logs.by_key)
-            )
-        if not tally.count("polled"):
-            tally.lacks(None, "no poll returned a message, so the history proves nothing")
-        tally.summarize("Messages", "attempted", "acknowledged", "polled", "lost", "unobserved")
-        if (logs.transactions or logs.mixed) and any(log.repeated for log in logs):
-            tally.summary.append(
-                "Not checked: the transactions of messages that were sent to one key more "
-                "than once."
-            )
+            tally = _only_nonmonotonic(logs.contradiction, tally)
         return tally.verdict(guarantee, len(logs.by_key))
+
+
+def _check_logs(logs: Logs, guarantee: str, tally: Tally) -> None:
+    dependencies = Dependencies(logs, isolates_writes=guarantee == _WRITE_ISOLATED)
+    for log in logs:
+        committed = logs.committed(log)
+        tally.add("attempted", len(log.sends) + len(log.failed_sends))
+        unknown = sum(not send.operation.is_ok for send in log.vague_sends)
+        tally.add("acknowledged", len(log.sends) - unknown)
+        tally.add("polled", len(set(log.offsets)))
+        # A wrong offset also causes the later anomalies, so it is the one to show first.
+        at = place_messages(log, committed, tally)
+        find_uncommitted(logs, log, tally)
+        find_duplicates(log, committed, at, tally)
+        find_lost(logs, log, committed, tally)
+        check_polls(logs, log, committed, at, tally)
+        check_sends(log, committed, tally)
+        check_commits(log, tally)
+        dependencies.add(log, committed)
+    dependencies.report_cycles(tally)
+
+
+def _summarize(logs: Logs, tally: Tally) -> None:
+    if not tally.count("polled"):
+        tally.lacks(None, "no poll returned a message, so the history proves nothing")
+    tally.summarize("Messages", "attempted", "acknowledged", "polled", "lost", "unobserved")
+    if (logs.transactions or logs.mixed) and any(log.repeated for log in logs):
+        tally.summary.append(
+            "Not checked: the transactions of messages that were sent to one key more than once."
+        )
 
 
 def _only_nonmonotonic(contradiction: str, tally: Tally) -> Tally:

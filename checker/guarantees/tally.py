@@ -1,18 +1,21 @@
 """Collect the anomalies and the figures of a check, and turn them into a verdict."""
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from gong.findings import Kind
-lazy from gong.checker.counterexamples import counterexample_of
-lazy from gong.checker.errors import OperationError
+lazy from gong.checker.counterexamples import counterexample_of, without_words
+lazy from gong.checker.errors import CheckerError, OperationError
 lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording.timeline import place
 lazy from gong.checker.guarantees.rows import Row, tokens
 lazy from gong.checker.input.scope import why_untested
 lazy from gong.checker.values import Value, show, token, value_of
 lazy from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
+lazy from gong.history import Operation
 
 type Line = tuple[Row, str]
 """An operation of an explanation, and what to say about it."""
@@ -41,10 +44,33 @@ class Tally:
     lacking: str | None = None
     """Which operations the history lacks for a pass."""
     _lists: dict[str, list[tuple[Value, Hashable]]] = field(default_factory=dict)
+    _culprits: dict[str, Row | Operation] = field(default_factory=dict)
 
-    def is_first(self, anomaly: str, count: int = 1) -> bool:
-        """Count occurrences of an anomaly. If this returns True, the caller must `explain` it."""
+    @contextmanager
+    def keeping_anomalies(self) -> Iterator[None]:
+        """Enclose a check. Once it has counted an anomaly, a bug in gong only ends the block.
+
+        The counted anomalies stay, with or without their explanations. Before the first one, the
+        exception is raised, because the rest of the check might have found one.
+        """
+        with optional("finish the check of the violation", CheckerError, only_if=self._has_counts):
+            yield
+        for anomaly, culprit in self._culprits.items():
+            if anomaly not in self.examples:
+                operation = culprit if isinstance(culprit, Operation) else culprit.operation
+                self.examples[anomaly] = without_words(operation, anomaly)
+        self._culprits.clear()  # a row would keep the history in memory
+
+    def _has_counts(self) -> bool:
+        return bool(self.counts)
+
+    def is_first(self, anomaly: str, culprit: Row | Operation, count: int = 1) -> bool:
+        """Count occurrences of an anomaly. If this returns True, the caller must `explain` it.
+
+        Call this as soon as the anomaly is certain, and before any work on its explanation.
+        """
         self.counts[anomaly] = self.counts.get(anomaly, 0) + count
+        self._culprits.setdefault(anomaly, culprit)
         return anomaly not in self.examples
 
     def explain(

@@ -2,12 +2,14 @@
 
 from __future__ import annotations  # a struct would import the types of its fields
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Protocol
 
 from msgspec import Struct
 
-lazy from gong.checker.explain.findings import Finding
+lazy from gong.checker.counterexamples import without_words
+lazy from gong.checker.explain.findings import Finding, InvalidPrefix, mention
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording import explanation_of
 lazy from gong.checker.limits import watched
 lazy from gong.checker.model import Model
@@ -63,6 +65,20 @@ def refuted(
     indices = (operation.index for operation in operations)
     counterexample = Counterexample.of(culprit, indices, explanation_of(finding, culprit.key))
     return Refuted(counterexample, rule, finding)
+
+
+def with_evidence(
+    operations: Iterable[Operation], model: Model, evidence: Callable[[], Refuted]
+) -> Refuted:
+    """Refute operations that are known to have no valid order. `evidence` picks a few and says why.
+
+    A bug in `evidence` leaves only the last response, by which there is no order. The engine goes on as
+    usual, because it may have refuted no more than an assumption of its own.
+    """
+    with optional("explain the verdict"):
+        return evidence()
+    last = max(operations, key=lambda operation: operation.return_ or -1)  # type: ignore[unreachable]
+    return Refuted(without_words(last), "search", InvalidPrefix(mention(last, model)))
 
 
 def invalid_operation(part: list[Operation], model: Model) -> Declined | None:

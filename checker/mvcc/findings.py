@@ -1,6 +1,7 @@
 """The anomalies of a store with revisions, and their explanations."""
 
-from typing import Final
+from collections.abc import Callable
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 
@@ -24,19 +25,31 @@ WRONG_COMPARISON: Final = "wrong comparison"
 WRONG_PREVIOUS: Final = "wrong previous value"
 
 
-class MvccFinding(Struct, frozen=True):
-    """An anomaly with the parts of its explanation. The last line reveals it."""
+class Words(NamedTuple):
+    """The parts of an explanation. The last line reveals the anomaly."""
 
-    anomaly: str
     key: Key
     summary: str
     lines: list[Line]
     reason: str
 
-    def report(self, tally: Tally) -> None:
-        """Count the anomaly, and explain it if it is the first of its kind."""
-        if tally.is_first(self.anomaly):
-            tally.explain(self.anomaly, self.key, self.summary, self.lines, self.reason)
+
+class MvccFinding(Struct, frozen=True):
+    """An anomaly, and the operation that shows it."""
+
+    anomaly: str
+    culprit: Row
+    words: Callable[[], Words]
+    """Most findings are never explained, because they only rule out a guess or repeat an anomaly.
+
+    The search goes on before this is called, so it must not read anything that a guess changes.
+    """
+
+    def report(self, tally: Tally, remark: str = "") -> None:
+        """Count the anomaly, and explain it if it is the first of its kind. `remark` ends the reason."""
+        if tally.is_first(self.anomaly, self.culprit):
+            key, summary, lines, reason = self.words()
+            tally.explain(self.anomaly, key, summary, lines, f"{reason} {remark}".rstrip())
 
 
 def line(row: Row, words: str) -> Line:

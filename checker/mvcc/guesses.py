@@ -17,8 +17,6 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Final
 
-from msgspec.structs import replace
-
 lazy from gong.checker.guarantees.tally import Tally
 lazy from gong.checker.limits import check_limits
 lazy from gong.checker.mvcc.replay import Mismatch, Repair, Replay
@@ -73,11 +71,9 @@ class LogSearch:
                 )
                 return
             if (mismatch := self._resolve(self._guess_for(obstacle))) is not None:
-                finding = mismatch.finding
-                if any(map(self._kinds_for, mismatch.repairs)):
-                    reason = f"{finding.reason} No write with unknown outcome explains the result."
-                    finding = replace(finding, reason=reason)
-                finding.report(tally)
+                has_candidates = any(map(self._kinds_for, mismatch.repairs))
+                remark = "No write with unknown outcome explains the result."
+                mismatch.finding.report(tally, remark if has_candidates else "")
                 return
 
     def _guess_for(self, obstacle: Mismatch | int) -> _Guess:

@@ -27,7 +27,7 @@ lazy from gong.checker.guarantees.tally import Tally
 lazy from gong.checker.input.scope import why_untested
 lazy from gong.checker.limits import watched
 lazy from gong.checker.linearizability.search import REFERENCE
-lazy from gong.checker.mvcc.findings import MvccFinding, line
+lazy from gong.checker.mvcc.findings import MvccFinding, Words, line
 lazy from gong.checker.mvcc.gaps import unseen_revisions
 lazy from gong.checker.mvcc.guesses import LogSearch
 lazy from gong.checker.mvcc.initial_events import separate_initial_events
@@ -93,8 +93,13 @@ class MvccStore(GuaranteeModel):
         return tally.verdict(guarantee, 1)
 
     def _check(self, records: Records, guarantee: str) -> Tally:
-        """Run the checks that need no log, and then replay the log."""
         tally = Tally()
+        with tally.keeping_anomalies():
+            self._examine(records, guarantee, tally)
+        return tally
+
+    def _examine(self, records: Records, guarantee: str, tally: Tally) -> None:
+        """Run the checks that need no log, and then replay the log."""
         for row, revision in records.premature:
             _future_read(row, revision).report(tally)
         segments = segments_of(records.watches, tally)
@@ -107,7 +112,7 @@ class MvccStore(GuaranteeModel):
         unseen = unseen_revisions(records, writers, tally) if guarantee == _GAPLESS else None
         if not tally.examples:
             LogSearch(Replay(records, segments, writers, unseen), writers).run(tally)
-        return self._summarized(tally, coverage_of(records, segments, writers))
+        self._summarized(tally, coverage_of(records, segments, writers))
 
     def _summarized(self, tally: Tally, coverage: Coverage) -> Tally:
         summarize(coverage, tally)
@@ -128,12 +133,11 @@ def _partial_result(history: History, row: Row) -> Value:
 
 
 def _future_read(row: Row, revision: int) -> MvccFinding:
-    return MvccFinding(
-        Anomaly.FUTURE_READ, row.key,
-        "a read succeeded at a revision that the store had not reached",
+    return MvccFinding(Anomaly.FUTURE_READ, row, lambda: Words(
+        row.key, "a read succeeded at a revision that the store had not reached",
         [line(row, f"succeeded, but reported that the store was at revision {revision}")],
         "A read of a future revision must fail, because later writes can still change that state.",
-    )  # fmt: skip
+    ))  # fmt: skip
 
 
 MODEL: Final[MvccStore] = MvccStore()

@@ -13,7 +13,7 @@ lazy from gong.checker.explain.explanation import Anomaly
 lazy from gong.checker.guarantees.rows import Row
 lazy from gong.checker.guarantees.tally import Tally
 lazy from gong.checker.limits import watched
-lazy from gong.checker.mvcc.findings import MvccFinding, line, line_of_write
+lazy from gong.checker.mvcc.findings import line, line_of_write
 lazy from gong.checker.mvcc.records import Records
 
 
@@ -46,20 +46,21 @@ def check_real_time(records: Records, frontier: RevisionFrontier, tally: Tally) 
     if records.watches:
         visible = RevisionFrontier(pair for pair in records.reached if pair[0].f != "watch")
     for row, revision in watched(records.current):
-        if revision < (highest := visible.before(row)):
+        if revision < (highest := visible.before(row)) and tally.is_first(Anomaly.STALE_READ, row):
             earlier = line(visible.first_showing(highest), f"returned revision {highest}")
-            MvccFinding(
+            tally.explain(
                 Anomaly.STALE_READ, row.key,
                 f"a read missed revision {highest}, which existed before the read started",
                 [earlier, line(row, f"returned the state at revision {revision}")],
                 "A read must reflect every operation that completed before it started.",
-            ).report(tally)  # fmt: skip
+            )  # fmt: skip
     for revision, write in watched(records.acknowledged):
-        if revision <= (highest := frontier.before(write.row)):
+        highest = frontier.before(write.row)
+        if revision <= highest and tally.is_first(Anomaly.REORDERED_WRITES, write.row):
             earlier = line(frontier.first_showing(highest), f"returned revision {highest}")
-            MvccFinding(
+            tally.explain(
                 Anomaly.REORDERED_WRITES, write.row.key,
                 f"a write got revision {revision} after the store had reached revision {highest}",
                 [earlier, line_of_write(write, revision)],
                 "A write that starts later must get a higher revision.",
-            ).report(tally)  # fmt: skip
+            )  # fmt: skip

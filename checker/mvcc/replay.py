@@ -5,7 +5,8 @@ A batch of a watch costs time for the changes in the revisions that it covers.
 """
 
 from bisect import bisect_left, bisect_right, insort
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import chain, pairwise
 from operator import itemgetter
 from typing import Final
@@ -17,7 +18,7 @@ lazy from gong.checker.explain.explanation import Anomaly
 lazy from gong.checker.guarantees.tally import Line
 lazy from gong.checker.limits import watched
 lazy from gong.checker.mvcc import findings
-lazy from gong.checker.mvcc.findings import MvccFinding, describe_change, line, line_of_write
+lazy from gong.checker.mvcc.findings import MvccFinding, Words, describe_change, line, line_of_write
 lazy from gong.checker.mvcc.records import Change, Comparison, Key, Records, Snapshot, Write
 lazy from gong.checker.mvcc.streams import Segment
 lazy from gong.checker.mvcc.writers import Writers
@@ -180,9 +181,11 @@ class Replay:
             return self._changed_nothing(write, revision)
         return None
 
-    def _lines(self, *revisions: int) -> list[Line]:
+    def _lines(self, *revisions: int) -> Callable[[], list[Line]]:
+        """Return a function that describes the writes which these revisions have now."""
         at = self._writers.at
-        return [line_of_write(at[r], r) for r in dict.fromkeys(revisions) if r in at]
+        writes = {revision: at[revision] for revision in revisions if revision in at}
+        return lambda: [line_of_write(write, revision) for revision, write in writes.items()]
 
     def _left_over(self, claim: Write, revision: int) -> Mismatch | None:
         """Whether or not a delete made its revision, it must have left nothing to delete."""
@@ -191,23 +194,25 @@ class Replay:
             return None
         key, _, made = row
         is_taken = revision in self._writers.at
-        lines = self._lines(made, revision) + ([] if is_taken else self._writers.reaching(revision))
-        finding = MvccFinding(
-            findings.DUPLICATE_REVISION if is_taken else Anomaly.REORDERED_WRITES, key,
+        anomaly = findings.DUPLICATE_REVISION if is_taken else Anomaly.REORDERED_WRITES
+        lines, reaching = self._lines(made, revision), self._writers.reaching
+        finding = MvccFinding(anomaly, claim.row, lambda: Words(
+            key,
             f"the key existed, but its delete returned revision {revision}, which was already used",
-            [*lines, line_of_write(claim, revision)],
+            [*lines(), *([] if is_taken else reaching(revision)), line_of_write(claim, revision)],
             "A delete must get a new revision, unless it finds nothing to delete.",
-        )  # fmt: skip
+        ))  # fmt: skip
         return Mismatch(finding, revision, (made, revision), (Repair(key, made, revision, row),))
 
     def _not_leased(self, change: Change) -> Mismatch:
         key, _, revision = change
         _, _, made = row = self._rows[key]
-        finding = MvccFinding(
-            Anomaly.LOST_WRITE, key, "a revocation deleted a key that did not have its lease",
-            [*self._lines(made, revision), self._writers.sighting(change)],
+        lines = self._lines(made, revision)
+        finding = MvccFinding(Anomaly.LOST_WRITE, self._writers.reader(change), lambda: Words(
+            key, "a revocation deleted a key that did not have its lease",
+            [*lines(), self._writers.sighting(change)],
             "A put detaches a key from its earlier lease.",
-        )  # fmt: skip
+        ))  # fmt: skip
         return Mismatch(
             finding, revision, (made, revision), (Repair(key, made, revision - 1, row),)
         )
@@ -231,12 +236,13 @@ class Replay:
             elif since < wanted <= revision:
                 repairs.append(Repair(key, wanted - 1, wanted, None))
         words, truth = ("took effect", "false") if held else ("reported a mismatch", "true")
-        finding = MvccFinding(
-            findings.WRONG_COMPARISON, next((key for key, _ in wrong or conditions), None),
+        lines = self._lines(*causes)
+        finding = MvccFinding(findings.WRONG_COMPARISON, comparison.row, lambda: Words(
+            next((key for key, _ in wrong or conditions), None),
             f"a transaction {words}, although its condition was {truth} at revision {revision}",
-            [*self._lines(*causes), line(comparison.row, words)],
+            [*lines(), line(comparison.row, words)],
             "A transaction must compare its keys and perform its steps atomically.",
-        )  # fmt: skip
+        ))  # fmt: skip
         return Mismatch(finding, revision, tuple(causes), tuple(repairs))
 
     def _creatable_after(self, key: Key) -> int:
@@ -261,13 +267,8 @@ class Replay:
         if expected == snapshot.rows and snapshot.count in (None, max(0, end - start)):
             return None
         if (problem := _malformed(snapshot)) is not None:
-            words = f"returned the keys {show([row[0] for row in snapshot.rows])}"
-            words += "" if snapshot.count is None else f" and the count {snapshot.count}"
-            lines = [line(snapshot.row, words)]
-            reason = "A read must return keys of its range, in ascending order, up to its limit."
-            return Mismatch(
-                MvccFinding(findings.MALFORMED_RANGE, None, problem, lines, reason), revision
-            )
+            words = partial(_words_of_malformed, snapshot, problem)
+            return Mismatch(MvccFinding(findings.MALFORMED_RANGE, snapshot.row, words), revision)
         if expected == snapshot.rows:
             return self._miscounted(snapshot, revision, self._keys[cut:end])
         for row in snapshot.rows:
@@ -276,13 +277,21 @@ class Replay:
         returned = set(snapshot.rows)
         key, _, made = row = next(row for row in expected if row not in returned)
         summary = f"the key is missing from the state at revision {revision}"
-        words = f"did not find key {show(key)} at revision {revision}"
-        finding = self._wrong(snapshot, key, summary, words, made)
+        finding = self._wrong(
+            snapshot,
+            key,
+            summary,
+            lambda: f"did not find key {show(key)} at revision {revision}",
+            made,
+        )
         return Mismatch(finding, revision, (made,), (Repair(key, made, revision, row),))
 
     def _outdated(self, snapshot: Snapshot, revision: int, row: Change) -> Mismatch:
         key, value, made = row
-        words = f"found {show(value)} from revision {made} in the state at revision {revision}"
+
+        def words() -> str:
+            return f"found {show(value)} from revision {made} in the state at revision {revision}"
+
         later = self._log[bisect_right(self._log, made, key=_REVISION) :]
         if (change := next((c for c in later if c[0] == key), None)) is None:
             summary = f"the state at revision {revision} contains a row from revision {made}"
@@ -296,7 +305,10 @@ class Replay:
         key = snapshot.start
         deleted, repairs = self._creations([key], revision)
         summary = f"the key did not exist before revision {revision + 1}"
-        words = f"said that key {show(key)} existed at revision {revision}"
+
+        def words() -> str:
+            return f"said that key {show(key)} existed at revision {revision}"
+
         finding = self._wrong(snapshot, key, summary, words, *deleted)
         return Mismatch(finding, revision, deleted, repairs)
 
@@ -313,21 +325,22 @@ class Replay:
             absent = self._absent_keys(snapshot.rows[-1][0], snapshot.end)
             causes, repairs = self._creations(absent, revision)
         summary = f"a range had {count_of(actual, 'key')} at revision {revision}"
-        words = f"returned the count {snapshot.count}"
-        finding = self._wrong(snapshot, None, summary, words, *sorted(causes)[-1:])
-        reason = "The count must include every key of the range, even those beyond the limit."
-        return Mismatch(replace(finding, reason=reason), revision, causes, repairs)
+        finding = self._wrong(
+            snapshot, None, summary, lambda: f"returned the count {snapshot.count}",
+            *sorted(causes)[-1:],
+            rule="The count must include every key of the range, even those beyond the limit.",
+        )  # fmt: skip
+        return Mismatch(finding, revision, causes, repairs)
 
     def _changed_nothing(self, write: Write, revision: int) -> Mismatch:
         keys = [key for key, _ in write.changes]
         absent = keys if write.cleared is None else self._absent_keys(*write.cleared)
         deleted, repairs = self._creations(absent, revision - 1)
-        finding = MvccFinding(
-            findings.SKIPPED_REVISION, write.row.key,
-            f"revision {revision} belongs to a write that found nothing to delete",
-            [line_of_write(self._writers.at[r], r) for r in (*sorted(deleted)[-1:], revision)],
-            "A write that changes nothing must not get a revision of its own.",
-        )  # fmt: skip
+        lines = self._lines(*sorted(deleted)[-1:], revision)
+        finding = MvccFinding(findings.SKIPPED_REVISION, write.row, lambda: Words(
+            write.row.key, f"revision {revision} belongs to a write that found nothing to delete",
+            lines(), "A write that changes nothing must not get a revision of its own.",
+        ))  # fmt: skip
         return Mismatch(finding, revision, (*deleted, revision), repairs)
 
     def _absent_keys(self, start: Key, end: Key) -> list[Key]:
@@ -344,18 +357,25 @@ class Replay:
         return tuple(filter(None, latest.values())), tuple(repairs)
 
     def _wrong(
-        self, snapshot: Snapshot, key: Key, summary: str, words: str, *made: int
+        self,
+        snapshot: Snapshot,
+        key: Key,
+        summary: str,
+        words: Callable[[], str],
+        *made: int,
+        rule: str | None = None,
     ) -> MvccFinding:
-        lines = [*self._lines(*made), line(snapshot.row, words)]
+        anomaly, reason, lines = findings.INCONSISTENT_SNAPSHOT, _RULE, self._lines(*made)
         if snapshot.is_initial:
             reason = (
                 "The initial events of a watch must be the state from which its changes continue."
             )
-            return MvccFinding(findings.INCONSISTENT_SNAPSHOT, key, summary, lines, reason)
-        if snapshot.row.f == "watch":
+        elif snapshot.row.f == "watch":
+            anomaly = findings.WRONG_PREVIOUS
             reason = "The previous value in an event must be that of the revision before the event."
-            return MvccFinding(findings.WRONG_PREVIOUS, key, summary, lines, reason)
-        return MvccFinding(findings.INCONSISTENT_SNAPSHOT, key, summary, lines, _RULE)
+        return MvccFinding(anomaly, snapshot.row, lambda: Words(
+            key, summary, [*lines(), line(snapshot.row, words())], rule or reason
+        ))  # fmt: skip
 
     def _compare_events(self, segment: Segment) -> Mismatch | None:
         """`Writers` has matched each event with its write, so only missing events are left to find."""
@@ -391,18 +411,32 @@ def _malformed(snapshot: Snapshot) -> str | None:
     return None
 
 
+def _words_of_malformed(snapshot: Snapshot, problem: str) -> Words:
+    words = f"returned the keys {show([row[0] for row in snapshot.rows or ()])}"
+    words += "" if snapshot.count is None else f" and the count {snapshot.count}"
+    reason = "A read must return keys of its range, in ascending order, up to its limit."
+    return Words(None, problem, [line(snapshot.row, words)], reason)
+
+
 def _missed(segment: Segment, change: Change, write: Write) -> MvccFinding:
+    part = next((event for event in segment.events if event[2] == change[2]), None)
+    anomaly = findings.TORN_TRANSACTION if part else findings.MISSED_EVENT
+    words = partial(_words_of_missed, segment, change, write, part)
+    return MvccFinding(anomaly, segment.watch.row, words)
+
+
+def _words_of_missed(segment: Segment, change: Change, write: Write, part: Change | None) -> Words:
+    """`part` is another event of the same revision, which the watch has delivered."""
     key, _, revision = change
     summary, written = f"a watch skipped {describe_change(change)}", line_of_write(write, revision)
-    if part := next((event for event in segment.events if event[2] == revision), None):
+    if part:
         words = f"delivered {describe_change(part)}, but no event for key {show(key)}"
-        lines = [written, line(segment.watch.row, words)]
         reason = "A watch must deliver all events of a revision together."
-        return MvccFinding(findings.TORN_TRANSACTION, key, summary, lines, reason)
+        return Words(key, summary, [written, line(segment.watch.row, words)], reason)
     after = next((event[2] for event in segment.events if event[2] > revision), None)
     words = f"delivered revision {after}" if after else f"reported progress up to {segment.last}"
     lines = [written, line(segment.watch.row, f"{words}, but not revision {revision}")]
     reason = (
         "A watch must deliver every change of its keys from its start on, or end with an error."
     )
-    return MvccFinding(findings.MISSED_EVENT, key, summary, lines, reason)
+    return Words(key, summary, lines, reason)

@@ -9,7 +9,7 @@ from msgspec import Struct
 lazy from gong.checker.guarantees.tally import Tally
 lazy from gong.checker.limits import watched
 lazy from gong.checker.mvcc import findings
-lazy from gong.checker.mvcc.findings import MvccFinding, describe_change, line
+lazy from gong.checker.mvcc.findings import MvccFinding, Words, describe_change, line
 lazy from gong.checker.mvcc.records import Change, Key, WatchRecord
 
 _IN_LOG_ORDER: Final = itemgetter(2, 0)
@@ -52,12 +52,7 @@ def _flaw(watch: WatchRecord) -> MvccFinding | None:
     for batch in watch.batches:
         if isinstance(batch, int):
             if batch < max(latest, progress):
-                return _found(
-                    watch, findings.WRONG_PROGRESS, None,
-                    "a watch went back to an earlier revision",
-                    f"reported progress up to revision {batch} after it had reached revision "
-                    f"{max(latest, progress)}", rule="The revision of a watch must never decrease.",
-                )  # fmt: skip
+                return _went_back(watch, batch, max(latest, progress))
             progress = batch
             continue
         before = latest
@@ -73,44 +68,52 @@ def _flaw(watch: WatchRecord) -> MvccFinding | None:
     return None
 
 
+def _went_back(watch: WatchRecord, progress: int, reached: int) -> MvccFinding:
+    words = f"reported progress up to revision {progress} after it had reached revision {reached}"
+    return MvccFinding(findings.WRONG_PROGRESS, watch.row, lambda: Words(
+        None, "a watch went back to an earlier revision", [line(watch.row, words)],
+        "The revision of a watch must never decrease.",
+    ))  # fmt: skip
+
+
 def _wrong_event(
     watch: WatchRecord, event: Change, latest: int, progress: int, *, is_repeated: bool
 ) -> MvccFinding:
     key, _, revision = event
-    words = f"delivered {describe_change(event)}"
+
+    def found(anomaly: str, summary: str, words: str = "{}", *, rule: str) -> MvccFinding:
+        """The delivery of the event takes the place of the braces in `words`."""
+        return MvccFinding(anomaly, watch.row, lambda: Words(
+            key, summary,
+            [line(watch.row, words.format(f"delivered {describe_change(event)}"))], rule,
+        ))  # fmt: skip
+
     if not watch.start <= key < watch.end or revision < (watch.revision or 0):
         is_in_range = watch.start <= key < watch.end
         where = "from before its start revision" if is_in_range else "outside its range of keys"
-        return _found(
-            watch, findings.UNREQUESTED_EVENT, key, f"a watch delivered an event {where}", words,
+        return found(
+            findings.UNREQUESTED_EVENT, f"a watch delivered an event {where}",
             rule="A watch must deliver only changes of its keys, from its start revision on.",
         )  # fmt: skip
     if is_repeated:
-        return _found(
-            watch, findings.DUPLICATE_EVENT, key, f"a watch repeated revision {revision}",
-            f"{words} twice", rule="A watch must deliver each event once.",
+        return found(
+            findings.DUPLICATE_EVENT, f"a watch repeated revision {revision}", "{} twice",
+            rule="A watch must deliver each event once.",
         )  # fmt: skip
     if revision <= progress:
-        return _found(
-            watch, findings.WRONG_PROGRESS, key, "an event followed its progress notification",
-            f"reported progress up to revision {progress}, and then {words}",
+        return found(
+            findings.WRONG_PROGRESS, "an event followed its progress notification",
+            f"reported progress up to revision {progress}, and then {{}}",
             rule="A progress notification promises that no earlier event will follow.",
         )  # fmt: skip
     if revision < latest:
-        return _found(
-            watch, findings.REORDERED_EVENTS, key,
-            f"revision {revision} followed revision {latest}",
-            f"{words} after an event of revision {latest}",
+        return found(
+            findings.REORDERED_EVENTS, f"revision {revision} followed revision {latest}",
+            f"{{}} after an event of revision {latest}",
             rule="A watch must deliver events in the order of their revisions.",
         )  # fmt: skip
-    return _found(
-        watch, findings.TORN_TRANSACTION, key, f"a watch split revision {revision}",
-        f"{words} in a later batch than another event of that revision",
+    return found(
+        findings.TORN_TRANSACTION, f"a watch split revision {revision}",
+        "{} in a later batch than another event of that revision",
         rule="A watch must deliver all events of a revision together.",
     )  # fmt: skip
-
-
-def _found(
-    watch: WatchRecord, anomaly: str, key: Key, summary: str, words: str, *, rule: str
-) -> MvccFinding:
-    return MvccFinding(anomaly, key, summary, [line(watch.row, words)], rule)

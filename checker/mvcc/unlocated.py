@@ -6,11 +6,12 @@ of real time. A watch that delivered an earlier and a later write of the key mus
 
 from bisect import bisect_left
 from collections.abc import Hashable, Iterator
+from functools import partial
 from itertools import chain
 
 from gong.checker.guarantees.rows import Row
 lazy from gong.checker.limits import watched
-lazy from gong.checker.mvcc.findings import MISSED_EVENT, MvccFinding, line
+lazy from gong.checker.mvcc.findings import MISSED_EVENT, MvccFinding, Words, line
 lazy from gong.checker.mvcc.records import Key, Records, WatchRecord
 lazy from gong.checker.values import show
 
@@ -37,7 +38,8 @@ def skipped_puts(records: Records) -> Iterator[MvccFinding]:
             known = [(row, value) for value in values if (row := sources.get((key, value)))]
             for before, put, after in _enclosed(unlocated.get(key, []), known):
                 if put[1] not in values:
-                    yield _finding(watch, key, before, put, after)
+                    words = partial(_words, watch, key, before, put, after)
+                    yield MvccFinding(MISSED_EVENT, watch.row, words)
 
 
 def _values_by_key(watch: WatchRecord) -> dict[Key, dict[Hashable, None]]:
@@ -60,11 +62,10 @@ def _call(put: _Put) -> int:
     return put[0].call
 
 
-def _finding(watch: WatchRecord, key: Key, before: _Put, put: _Put, after: _Put) -> MvccFinding:
+def _words(watch: WatchRecord, key: Key, before: _Put, put: _Put, after: _Put) -> Words:
     words = f"delivered {show(before[1])} and {show(after[1])}, but not {show(put[1])}"
     lines = [line(before[0], "completed"), line(put[0], "completed"), line(after[0], "started")]
-    return MvccFinding(
-        MISSED_EVENT,
+    return Words(
         key,
         f"a watch skipped the write of {show(put[1])}",
         [*lines, line(watch.row, words)],

@@ -8,12 +8,14 @@ from operator import itemgetter
 from typing import Final
 
 lazy from gong.checker.explain.explanation import Anomaly
+lazy from gong.checker.guarantees.rows import Row
 lazy from gong.checker.guarantees.tally import Line, Tally
 lazy from gong.checker.limits import watched
 lazy from gong.checker.mvcc.findings import (
     DUPLICATE_REVISION,
     SKIPPED_REVISION,
     MvccFinding,
+    Words,
     describe_change,
     line,
     line_of_write,
@@ -75,13 +77,14 @@ class Writers:
         self._clearing: list[WriteClass] = []
         kinds = self._index(records.unplaced)
         for revision, write in watched(records.acknowledged):
-            if (other := self.at.setdefault(revision, write)) is not write:
-                MvccFinding(
+            other = self.at.setdefault(revision, write)
+            if other is not write and tally.is_first(DUPLICATE_REVISION, write.row):
+                tally.explain(
                     DUPLICATE_REVISION, None, f"two different writes have revision {revision}",
                     [line_of_write(other, revision), line_of_write(write, revision)],
                     "Each revision belongs to one write. If the system went back to an earlier "
                     "state and counted up again, one of the two writes is lost.",
-                ).report(tally)  # fmt: skip
+                )  # fmt: skip
         for change in watched(records.shown):
             if change[2] not in self.at:
                 self.open.setdefault(change[2], []).append(change)
@@ -166,6 +169,10 @@ class Writers:
         """Return the kinds of write that give a key a value."""
         return self._putting.get(key, [])
 
+    def reader(self, change: Change) -> Row:
+        """Return the first operation that returned a change."""
+        return self._shown[change]
+
     def sighting(self, change: Change) -> Line:
         """Return the line of the first operation that returned a change."""
         return line(self._shown[change], f"returned {describe_change(change)}")
@@ -184,33 +191,34 @@ class Writers:
     def unwritten(self, revision: int) -> MvccFinding:
         """Return the finding for a revision that no write is left to fill."""
         if revision not in self.open:
-            return MvccFinding(
-                SKIPPED_REVISION, None, f"no write made revision {revision}",
-                self.reaching(revision),
+            assert self._frontier is not None, "only a gapless store must use every revision"
+            reached = self._frontier.first_showing(revision)
+            return MvccFinding(SKIPPED_REVISION, reached, lambda: Words(
+                None, f"no write made revision {revision}", self.reaching(revision),
                 "Every revision must belong to a write of the history. No acknowledged write "
                 "returned it, and no write with unknown outcome is left that can have made it.",
-            )  # fmt: skip
+            ))  # fmt: skip
         changes = self.open[revision]
         for claim in self.claims.get(revision, ()):
             if claim.makes(*changes[0][:2]) and claim.row.call > self._shown[changes[0]].end:
                 return self._mismatch(changes[0], claim)
-        return MvccFinding(
-            Anomaly.NEVER_WRITTEN, changes[0][0],
-            f"a result shows revision {revision}, which no client had written",
+        return MvccFinding(Anomaly.NEVER_WRITTEN, self._shown[changes[0]], lambda: Words(
+            changes[0][0], f"a result shows revision {revision}, which no client had written",
             [*self._refusal(changes[0]), *map(self.sighting, changes[:2])],
             f"No acknowledged write returned revision {revision}, and no write with unknown "
             "outcome is left that can have made it.",
-        )  # fmt: skip
+        ))  # fmt: skip
 
     def _mismatch(self, change: Change, write: Write) -> MvccFinding:
         key, value, revision = change
-        lines = [line_of_write(write, revision), self.sighting(change)]
         if write.makes(key, value):
-            summary = f"revision {revision} was seen before the write that made it had started"
-            reason = "A result cannot depend on a later request."
-            return MvccFinding(Anomaly.FUTURE_READ, key, summary, lines, reason)
-        summary = f"a result shows a change that the write of revision {revision} did not make"
-        lines = [*self._refusal(change), *lines]
-        return MvccFinding(
-            Anomaly.NEVER_WRITTEN, key, summary, lines, "Each revision has one write."
-        )
+            return MvccFinding(Anomaly.FUTURE_READ, self._shown[change], lambda: Words(
+                key, f"revision {revision} was seen before the write that made it had started",
+                [line_of_write(write, revision), self.sighting(change)],
+                "A result cannot depend on a later request.",
+            ))  # fmt: skip
+        return MvccFinding(Anomaly.NEVER_WRITTEN, self._shown[change], lambda: Words(
+            key, f"a result shows a change that the write of revision {revision} did not make",
+            [*self._refusal(change), line_of_write(write, revision), self.sighting(change)],
+            "Each revision has one write.",
+        ))  # fmt: skip

@@ -19,14 +19,16 @@ order is already a witness, which is always the case when processes wait for the
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from msgspec import Struct
 
 lazy from gong.checker.budget import Budget, Meter
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording import name_issued
 lazy from gong.checker.limits import LimitReached, check_limits, limited, watched
-lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
+lazy from gong.checker.linearizability.key_engine import Accepted, Refuted, with_evidence
 lazy from gong.checker.linearizability.search import REFERENCE
 lazy from gong.checker.linearizability.search.general import OutOfBudget
 lazy from gong.checker.linearizability.search.partition import effort, listed_parts
@@ -211,7 +213,7 @@ def search_history(
         return OutOfBudget(f"{why} before the search ended")
     if isinstance(found, Refuted):
         # If time runs out, the verdict stands with the explanation that the search gave.
-        with suppress(LimitReached), limited(meter):
+        with suppress(LimitReached), limited(meter), optional("explain the verdict"):
             return with_diagnosis(found, parts, model, order)
     return found
 
@@ -283,7 +285,8 @@ class _Searcher(Struct, frozen=True):
             case "found":
                 return self._accepted(problem, answer.order)
             case "stuck":
-                return self._explained(problem, answer, meter)
+                evidence = partial(self._explained, problem, answer, meter)
+                return with_evidence(problem.operations, self.model, evidence)
 
     def _by_reference(
         self, problem: SequentialProblem, meter: Meter
@@ -294,11 +297,15 @@ class _Searcher(Struct, frozen=True):
         if isinstance(found, SearchAccepted):
             return self._accepted(problem, found.order)
         if isinstance(found, DeadEnd):
-            if search.has_looked_ahead:
-                plain = self._without_looking_ahead(problem, meter, self.explain_work)
-                search, found = plain or (search, found)
-            return explain(search, found)
+            evidence = partial(self._at_dead_end, search, found, meter)
+            return with_evidence(problem.operations, self.model, evidence)
         return _out_of_budget(problem, found.why, problem.returns[found.event])
+
+    def _at_dead_end(self, search: SequentialSearch, found: DeadEnd, meter: Meter) -> Refuted:
+        if search.has_looked_ahead:
+            plain = self._without_looking_ahead(search.problem, meter, self.explain_work)
+            search, found = plain or (search, found)
+        return explain(search, found)
 
     def _accepted(self, problem: SequentialProblem, numbers: list[int]) -> Accepted:
         placed = [problem.operations[number].index for number in watched(numbers)]

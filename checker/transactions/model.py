@@ -14,6 +14,7 @@ from gong.checker.models.isolation import (
 )
 from gong.checker.support.garbage import without_gc
 lazy from gong.checker.errors import OperationError, UnsupportedError
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.input.scope import why_untested
 lazy from gong.checker.transactions.earliest import prefer_early_example
 lazy from gong.checker.transactions.found import Analysis
@@ -82,7 +83,8 @@ class TransactionModel(GuaranteeModel):
         survey = Survey(analysis, claim.levels, has_real_time=history.has_invocations)
         if self.name == LIST_APPEND:
             analyse = partial(self.analyse, engine=engine)
-            prefer_early_example(survey, history, claim, analyse)
+            with optional("explain the verdict"):
+                prefer_early_example(survey, history, claim, analyse)
         findings = isolation_of(survey, claim, self.name, initial)
         if findings.anomalies:
             worst = findings.anomalies[0]

@@ -8,6 +8,7 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording.phrases import all_of
 lazy from gong.checker.models.isolation import ANOMALIES, LEVELS, IsolationClaim, KeyRule, Level
 lazy from gong.checker.models.predicates import initial_rows
@@ -239,7 +240,9 @@ def _shortened(
                 kept.append(edge)
         return kept
 
-    return example._replace(cycles=[*map(merged, example.cycles)])
+    with optional("explain the verdict"):
+        return example._replace(cycles=[*map(merged, example.cycles)])
+    return example  # type: ignore[unreachable]
 
 
 def _size(example: ReadAnomaly | BadRow | Proof) -> int:

@@ -15,7 +15,7 @@ from gong.checker.models.isolation import (
 )
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge
 from gong.history import Operation, Outcome
-lazy from gong.checker.explain.explanation import Explanation, TimelineStep
+lazy from gong.checker.explain.explanation import Explanation, TimelineStep, unexplained
 lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording.timeline import place
 lazy from gong.checker.models.predicates import Deleted
@@ -134,8 +134,7 @@ class Wording:
         else:
             numbers = [edge.source for edge in example.cycles[0] if edge.source != NOBODY]
         members = tuple(Member(self._operations[number], "") for number in sorted({*numbers}))
-        headline = f"{name}: a bug in gong has prevented the explanation."
-        explanation = Explanation(anomaly=name, headline=headline)
+        explanation = unexplained(name)
         return TransactionAnomaly(
             name=name, meaning=name, transactions=members, cycle=(), explanation=explanation
         )

@@ -5,7 +5,7 @@ from types import ModuleType
 from typing import Final
 
 from gong.checker.explain.findings import ACROSS_KEYS, WHOLE, Finding, Mention, Scope, mentions_in
-lazy from gong.checker.explain.explanation import Anomaly, Explanation
+lazy from gong.checker.explain.explanation import Explanation, unexplained
 lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording import (
     collections,
@@ -32,11 +32,9 @@ def explanation_of(
 
     The operations in `context` are listed too, although the finding does not mention them.
     """
-    on_key = "" if key is None else f" on key {show(key)}"
     with optional("explain the verdict"):  # the engines call this before they return their verdict
-        return _in_words(finding, on_key, scope, context)
-    headline = f"No valid order{on_key}: a bug in gong has prevented the explanation."  # type: ignore[unreachable]
-    return Explanation(anomaly=Anomaly.NO_VALID_ORDER, headline=headline)
+        return _in_words(finding, "" if key is None else f" on key {show(key)}", scope, context)
+    return unexplained()  # type: ignore[unreachable]
 
 
 def _in_words(

@@ -37,11 +37,11 @@ def place_messages(log: Log, committed: list[Send], tally: Tally) -> dict[int, H
             continue
         if send.offset not in at:
             at[send.offset] = send.message
-        elif tally.is_first(INCONSISTENT_OFFSET):
+        elif tally.is_first(INCONSISTENT_OFFSET, send.operation):
             report(send.offset, send_line(send))
     stored = map(at.setdefault, watched(log.offsets), log.messages)
     for entry in compress(count(), map(ne, stored, log.messages)):
-        if tally.is_first(INCONSISTENT_OFFSET):
+        if tally.is_first(INCONSISTENT_OFFSET, log.readers[entry]):
             report(log.offsets[entry], entry_line(log, entry))
     return at
 
@@ -55,7 +55,11 @@ def find_uncommitted(logs: Logs, log: Log, tally: Tally) -> None:
         writer = writers.get(message)
         if writer is None or (writer.call > reader.end and writer.call > deadline(reader)):
             unsent.append(entry)
-        elif writer is reader and message not in log.repeated and tally.is_first(PRECOMMITTED_READ):
+        elif (
+            writer is reader
+            and message not in log.repeated
+            and tally.is_first(PRECOMMITTED_READ, reader)
+        ):
             tally.explain(
                 PRECOMMITTED_READ,
                 log.key,
@@ -75,7 +79,7 @@ def find_uncommitted(logs: Logs, log: Log, tally: Tally) -> None:
 def _report_unsent(log: Log, entry: int, aborted: Send | None, tally: Tally) -> None:
     message = log.messages[entry]
     if aborted is not None:
-        if tally.is_first(ABORTED_READ):
+        if tally.is_first(ABORTED_READ, log.readers[entry]):
             tally.explain(
                 ABORTED_READ,
                 log.key,
@@ -83,7 +87,7 @@ def _report_unsent(log: Log, entry: int, aborted: Send | None, tally: Tally) -> 
                 [send_line(aborted), entry_line(log, entry)],
                 "A consumer at read_committed must never receive a message of such a transaction.",
             )
-    elif tally.is_first(Anomaly.NEVER_WRITTEN):
+    elif tally.is_first(Anomaly.NEVER_WRITTEN, log.readers[entry]):
         tally.explain(
             Anomaly.NEVER_WRITTEN,
             log.key,
@@ -99,8 +103,9 @@ def find_duplicates(log: Log, committed: list[Send], at: dict[int, Hashable], ta
         return
     stored = Counter(at.values())
     sent = Counter(send.message for send in log.sends)
+    senders = {send.message: send.operation for send in log.sends}
     for message, copies in watched(stored.items()):
-        if 0 < sent[message] < copies and tally.is_first(Anomaly.DUPLICATE_WRITE):
+        if 0 < sent[message] < copies and tally.is_first(Anomaly.DUPLICATE_WRITE, senders[message]):
             offsets = sorted(offset for offset, other in at.items() if other == message)
             tally.explain(
                 Anomaly.DUPLICATE_WRITE,

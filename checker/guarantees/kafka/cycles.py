@@ -74,15 +74,15 @@ class Dependencies:
             }
             if closing:
                 edge = next(iter(closing.values()))
+                tally.is_first(name, rows[edge.target], len(closing))
                 path, _ = shortest_path(
                     arcs, edge.target, edge.source, transactions=len(rows), rank=component
                 )
-                tally.is_first(name, len(closing))
                 self._explain(name, rows, [edge, *path], tally)
                 return
             path, count = _against_real_time(rows, arcs, order)
             if path:
-                tally.is_first(f"{name}-realtime", count)
+                tally.is_first(f"{name}-realtime", rows[path[-1].target], count)
                 self._explain(f"{name}-realtime", rows, path, tally)
                 return
 

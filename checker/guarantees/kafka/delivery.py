@@ -68,7 +68,7 @@ def find_lost(logs: Logs, log: Log, committed: list[Send], tally: Tally) -> None
 def _report(logs: Logs, log: Log, send: Send, evidence: _Evidence, tally: Tally) -> None:
     witness = logs.witness(send)
     is_torn = witness is not None and log.entry_of(send) is None
-    if is_torn and witness is not None and tally.is_first(TORN_TRANSACTION):
+    if is_torn and witness is not None and tally.is_first(TORN_TRANSACTION, send.operation):
         other, entry = witness
         message, seen = show(send.message), show(other.messages[entry])
         outcome = "committed" if send.operation.is_ok else "had an unknown outcome"
@@ -85,7 +85,7 @@ def _report(logs: Logs, log: Log, send: Send, evidence: _Evidence, tally: Tally)
             ],
             f"No poll returned {message}. A transaction delivers all of its messages or none.",
         )
-    if (send.operation.is_ok or not is_torn) and tally.is_first(Anomaly.LOST_WRITE):
+    if (send.operation.is_ok or not is_torn) and tally.is_first(Anomaly.LOST_WRITE, send.operation):
         message = show(send.message)
         at = "" if send.offset is None else f" at offset {send.offset}"
         if log.entry_of(send) is not None:

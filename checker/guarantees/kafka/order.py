@@ -44,7 +44,7 @@ def check_polls(
         expected = existing[bisect_right(existing, previous)]
         if expected < offset and not _may_have_moved(logs, log, entry):
             skips.append((entry, expected))
-    if backwards and tally.is_first(NONMONOTONIC_POLL, len(backwards)):
+    if backwards and tally.is_first(NONMONOTONIC_POLL, log.readers[backwards[0]], len(backwards)):
         tally.explain(
             NONMONOTONIC_POLL,
             log.key,
@@ -52,7 +52,7 @@ def check_polls(
             [poll_line(log, backwards[0])],
             "A poll must return increasing offsets, from its starting offset onwards.",
         )
-    if skips and tally.is_first(SKIPPED_MESSAGE, len(skips)):
+    if skips and tally.is_first(SKIPPED_MESSAGE, log.readers[skips[0][0]], len(skips)):
         entry, skipped = skips[0]
         tally.explain(
             SKIPPED_MESSAGE,
@@ -93,7 +93,8 @@ def check_sends(log: Log, committed: list[Send], tally: Tally) -> None:
                 suspects.add(process)
             latest[process] = offset
     for send, later in lowest_successors(committed, suspects):
-        if offset_or_last(later) < offset_or_last(send) < inf and tally.is_first(NONMONOTONIC_SEND):
+        is_lower = offset_or_last(later) < offset_or_last(send) < inf
+        if is_lower and tally.is_first(NONMONOTONIC_SEND, later.operation):
             lines = [send_line(send), send_line(later)]
             if send.operation is later.operation:
                 first, second = (_with_offset(one) for one in (send, later))
@@ -154,7 +155,7 @@ def check_commits(log: Log, tally: Tally) -> None:
     highest = list(accumulate((offset for _, offset in log.commits), max, initial=-1))
     for operation, offset in watched(log.listings):
         limit = highest[bisect_left(calls, operation.end)]
-        if offset > limit + 1 and tally.is_first(UNCOMMITTED_OFFSET):
+        if offset > limit + 1 and tally.is_first(UNCOMMITTED_OFFSET, operation):
             committed = "no offset" if limit < 0 else f"no offset above {limit}"
             tally.explain(
                 UNCOMMITTED_OFFSET,

@@ -6,6 +6,7 @@ from typing import Final
 from msgspec import structs
 
 lazy from gong.checker.assumptions import Assumptions
+lazy from gong.checker.counterexamples import worded
 lazy from gong.checker.explain.hard_keys import HardKey, hard_key
 lazy from gong.checker.limits import LimitReached, watched
 lazy from gong.checker.linearizability.facts.explanation import explain_regression, explain_stuck
@@ -14,8 +15,13 @@ lazy from gong.checker.linearizability.facts.transitions import Transitions
 lazy from gong.checker.linearizability.search.partition import listed_parts
 lazy from gong.checker.linearizability.witness import merge
 lazy from gong.checker.model import Model
-lazy from gong.checker.models.built_in import is_built_in, traits_of
-lazy from gong.checker.stamps import Regression, Visibility, batching_shards, first_regression
+lazy from gong.checker.stamps import (
+    Regression,
+    Visibility,
+    batching_shards,
+    first_regression,
+    may_hide,
+)
 lazy from gong.checker.verdict import Counterexample, Statistics
 lazy from gong.history import Operation
 lazy from gong.history.schema.times import SECOND_NS
@@ -59,11 +65,7 @@ class FactCheck:
             search = self._open[name] = self._open[name] or self._search(part)
             work = work_per_operation * max(len(part), _SHORT)
             has_order = search.advance(work)
-            if (
-                has_order is False
-                and search.has_assumed_visibility
-                and (not is_built_in(self._model) or traits_of(self._model).has_versions)
-            ):
+            if has_order is False and search.has_assumed_visibility and may_hide(self._model):
                 # Observing which changes show takes many steps, so only a violation pays for it.
                 visibility = Visibility(part, self._model)
                 search = FactSearch(search.table, self.facts, self._batching, visibility)
@@ -106,6 +108,14 @@ class FactCheck:
 
     def counterexample(self, *, is_declared: bool) -> Counterexample:
         """Explain the violation. If the facts are declared, the text names them."""
+        if self.regression is not None:
+            culprit = self.regression.later
+        else:
+            assert self._refuted is not None
+            culprit = self._refuted[1].culprit
+        return worded(culprit, lambda: self._in_words(is_declared=is_declared))
+
+    def _in_words(self, *, is_declared: bool) -> Counterexample:
         notes = [f"This verdict assumes {self.needed}."] if is_declared else []
         if self.regression is not None:
             found = self.regression

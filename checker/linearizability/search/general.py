@@ -2,6 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import islice
@@ -16,6 +17,7 @@ from gong.history import Operation
 lazy from gong.checker.explain.diagnosis.own_models import difference_among
 lazy from gong.checker.explain.findings import NoLinearizationPoint
 lazy from gong.checker.explain.hard_keys import Suspicion
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording import explanation_of, name
 lazy from gong.checker.limits import LimitReached, limited, watched
 lazy from gong.checker.linearizability.search import NATIVE, REFERENCE, guided
@@ -182,11 +184,10 @@ def _has_seen_overwrite(table: TransitionTable) -> bool:
 
 def _explained(problem: Problem, stuck: SearchStuck) -> Refuted:
     """Explain the violation in full if there is time to call the model, and otherwise briefly."""
-    try:
+    with suppress(LimitReached), optional("explain the verdict"):
         return _with_difference(problem, explain(problem, stuck))
-    except LimitReached:
-        with limited(Meter(Budget())):
-            return explain_briefly(problem, stuck)
+    with limited(Meter(Budget())):
+        return explain_briefly(problem, stuck)
 
 
 def _with_difference(problem: Problem, found: Refuted) -> Refuted:

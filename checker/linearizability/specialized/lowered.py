@@ -3,11 +3,12 @@
 from abc import ABC, abstractmethod
 from bisect import bisect_left
 from collections.abc import Iterable
+from functools import partial
 from itertools import count
 from typing import Final, NamedTuple, assert_never
 
 lazy from gong.checker.limits import LimitReached, StoppedAt, Watch
-lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, with_evidence
 lazy from gong.checker.linearizability.specialized.contradiction import contradiction, first_stuck
 lazy from gong.checker.linearizability.specialized.ranks import end
 lazy from gong.checker.model import Model
@@ -149,7 +150,7 @@ class ExactProblem(ABC):
             case _StepLimit():
                 return Declined("the search reached its step limit")
             case _Exhausted():
-                return self._refuted(found, model)
+                return with_evidence(self._part, model, partial(self._refuted, found, model))
             case _:
                 assert_never(found)
 

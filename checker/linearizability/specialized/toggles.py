@@ -17,6 +17,7 @@ the engine with brute force.
 from bisect import bisect_left
 from collections.abc import Hashable
 from enum import IntEnum
+from functools import partial
 from heapq import heappop, heappush
 from typing import Final
 
@@ -32,7 +33,7 @@ lazy from gong.checker.explain.findings import (
     mention,
 )
 lazy from gong.checker.limits import watched
-lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted, with_evidence
 lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
 lazy from gong.checker.model import Model
 lazy from gong.history import Operation
@@ -71,7 +72,8 @@ def decide(
     """Return a linearization, or a refutation if there is none."""
     found = _run(uses, is_up, -1, FOREVER)
     if isinstance(found, ToggleUse):
-        return _refute(uses, found, is_up, model, thing)
+        evidence = partial(_refute, uses, found, is_up, model, thing)
+        return with_evidence([found.operation], model, evidence)
     return found
 
 

@@ -16,8 +16,9 @@ from typing import Any, Final
 from msgspec import Struct
 
 lazy from gong.checker.errors import OperationError
-lazy from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
+lazy from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep, unexplained
 lazy from gong.checker.explain.findings import Mention, NoLinearizationPoint
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.explain.wording import explanation_of, name
 lazy from gong.checker.linearizability.streaming.frontier import Frontier, TooManyConfigurations
 lazy from gong.checker.linearizability.streaming.pairing import PendingCall
@@ -175,7 +176,16 @@ class OneObject:
         return None
 
     def _build_alarm(self, call: PendingCall, frontier: Frontier) -> Alarm:
-        key = call.operation.key
+        key, details = call.operation.key, unexplained()
+        with optional("explain the verdict"):
+            details = self._explanation(call, frontier)
+        around = {call.operation.index}
+        around.update(other.operation.index for other, _ in list(self._queue)[:_SHOWN_MAX])
+        self.alarm = Alarm(key, call.operation.index, tuple(sorted(around)), str(details), details)
+        self._drop()
+        return self.alarm
+
+    def _explanation(self, call: PendingCall, frontier: Frontier) -> Explanation:
         pending = (other for other, _ in self._queue)
         found = self._recent.diagnose(self._model, call, pending) or NoLinearizationPoint(
             _mention(self._model, call),
@@ -184,12 +194,7 @@ class OneObject:
             # `reached` may be incomplete.
             unless_unanswered=bool(frontier.crashed.kinds),
         )
-        around = {call.operation.index}
-        around.update(other.operation.index for other, _ in list(self._queue)[:_SHOWN_MAX])
-        details = explanation_of(found, key)
-        self.alarm = Alarm(key, call.operation.index, tuple(sorted(around)), str(details), details)
-        self._drop()
-        return self.alarm
+        return explanation_of(found, call.operation.key)
 
     def _give_up(self, why: str) -> None:
         self.doubt = self._since(self._queue[0][0], why)

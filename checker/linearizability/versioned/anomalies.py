@@ -5,12 +5,13 @@ contradictions with its own code.
 """
 
 from bisect import bisect_left
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import accumulate
 from typing import Final
 
-lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.counterexamples import counterexample_of, worded
 lazy from gong.checker.explain.explanation import Anomaly
 lazy from gong.checker.explain.wording.phrases import is_over
 lazy from gong.checker.limits import watched
@@ -56,6 +57,12 @@ class _Case:
         self, anomaly: Anomaly | str, summary: str, reason: str, *operations: Operation
     ) -> Counterexample:
         """The last of the operations is the one that reveals the anomaly."""
+        words = partial(self._with_core, anomaly, summary, reason, operations)
+        return worded(operations[-1], words, anomaly)
+
+    def _with_core(
+        self, anomaly: Anomaly | str, summary: str, reason: str, operations: Sequence[Operation]
+    ) -> Counterexample:
         model, culprit = self._versions.model, operations[-1]
         distinct = {operation.index: operation for operation in reversed(operations)}
         steps = [(o, model.describe(model.action(o))) for o in reversed(distinct.values())]
@@ -116,7 +123,7 @@ class _Case:
             if earlier is None or highest < limit:
                 continue
             if operation.f in READS:
-                yield self._stale_read(operation, int(limit), earlier)
+                yield worded(operation, partial(self._stale_read, operation, int(limit), earlier))
             elif earlier.f in READS and highest == least:
                 summary = f"{noun} {least} was read before the write that made it had started"
                 reason = "A result cannot depend on a later request."
@@ -149,7 +156,7 @@ class _Case:
 
     def unwritten_values(self) -> Iterator[Counterexample]:
         """A value has more unacknowledged versions than it has writes with unknown outcome."""
-        versions, noun = self._versions, self._noun
+        versions = self._versions
         calls: dict[tuple[Hashable, Hashable], list[int]] = {}
         for write in watched(versions.unknown):
             for value in (written_by(write), ANY):
@@ -160,21 +167,24 @@ class _Case:
             key, value, reader = claim.key, claim.value, claim.by
             readers = seen.setdefault((key, value), [])
             readers.append(reader)
-            if bisect_left(calls.get((key, value), []), max(map(_end, readers))) >= len(readers):
-                continue
-            what = f"{noun} {version}" if value is ANY else f"{show(value)} at {noun} {version}"
-            same = (w for w in versions.writers.values() if token(w.key) == key)
-            others = [w for w in watched(same) if written_by(w) == value][:1]
-            reason = (
-                f"No acknowledged write returned {noun} {version}, and no write with unknown "
-                "outcome is left that can have made it."
-            )
-            if others or len(readers) > 1:
-                summary = f"{show(value)} appears at more {noun}s than it was written"
-                yield self._found(Anomaly.DUPLICATE_WRITE, summary, reason, *others, *readers)
-            else:
-                summary = f"an operation found {what}, which no client had written"
-                yield self._found(Anomaly.NEVER_WRITTEN, summary, reason, reader)
+            if bisect_left(calls.get((key, value), []), max(map(_end, readers))) < len(readers):
+                yield worded(reader, partial(self._unwritten, version, readers))
+
+    def _unwritten(self, version: int, readers: Sequence[Operation]) -> Counterexample:
+        versions, noun, claim = self._versions, self._noun, self._versions.claims[version]
+        key, value, reader = claim.key, claim.value, claim.by
+        what = f"{noun} {version}" if value is ANY else f"{show(value)} at {noun} {version}"
+        same = (w for w in versions.writers.values() if token(w.key) == key)
+        others = [w for w in watched(same) if written_by(w) == value][:1]
+        reason = (
+            f"No acknowledged write returned {noun} {version}, and no write with unknown "
+            "outcome is left that can have made it."
+        )
+        if others or len(readers) > 1:
+            summary = f"{show(value)} appears at more {noun}s than it was written"
+            return self._found(Anomaly.DUPLICATE_WRITE, summary, reason, *others, *readers)
+        summary = f"an operation found {what}, which no client had written"
+        return self._found(Anomaly.NEVER_WRITTEN, summary, reason, reader)
 
     def skipped_offsets(self) -> Iterator[Counterexample]:
         """A log has more offsets without an acknowledged append than appends with unknown outcome."""
@@ -211,20 +221,22 @@ class _Case:
             key, expected = token(cas.key), versions.expected(cas)
             if not versions.exists(key, expected) or self._highest_before(cas)[1] < expected:
                 continue
-            before = []
-            if expected != versions.first:
-                source = versions.claims[expected].by
-                before = (
-                    [source] if is_over(source, cas) else [source, self._first_showing(expected)]
-                )
-            summary = f"a cas from version {expected} failed although the key had that version"
             after = last_found.get((key, expected))
             if after is not None and is_over(cas, after):
                 reason = "The key had that version both before and after the cas."
-                yield self._found(FALSE_MISMATCH, summary, reason, *before, after, cas)
+                yield worded(cas, partial(self._false_mismatch, cas, reason, after))
             elif not self._may_be_replaced(cas, writes.get(key, [])):
                 reason = "No write that can have replaced it started before the cas returned."
-                yield self._found(FALSE_MISMATCH, summary, reason, *before, cas)
+                yield worded(cas, partial(self._false_mismatch, cas, reason))
+
+    def _false_mismatch(self, cas: Operation, reason: str, *after: Operation) -> Counterexample:
+        versions, expected = self._versions, self._versions.expected(cas)
+        before = []
+        if expected != versions.first:
+            source = versions.claims[expected].by
+            before = [source] if is_over(source, cas) else [source, self._first_showing(expected)]
+        summary = f"a cas from version {expected} failed although the key had that version"
+        return self._found(FALSE_MISMATCH, summary, reason, *before, *after, cas)
 
     def _may_be_replaced(self, cas: Operation, writes: list[Operation]) -> bool:
         expected = self._versions.expected(cas)

@@ -133,11 +133,12 @@ def check_invariants(
         held[name] = held.get(name, True) and not broken
         if broken and not confirmed:
             unconfirmed.append(f"the invariant {name} is broken ({_message_of(broken[0])})")
-        for found in (each for each in confirmed if isinstance(each, Violation)):
-            if tally.is_first(found.anomaly, found.count):
-                tally.examples[found.anomaly] = _example(found, quiet)
-        if plain := [each for each in confirmed if isinstance(each, tuple)]:
-            _explain(tally, name, plain, history, _waited(quiet))
+        with tally.keeping_anomalies():
+            for found in (each for each in confirmed if isinstance(each, Violation)):
+                if tally.is_first(found.anomaly, found.lines[-1][0], found.count):
+                    tally.examples[found.anomaly] = _example(found, quiet)
+            if plain := [each for each in confirmed if isinstance(each, tuple)]:
+                _explain(tally, name, plain, history, quiet)
     if mistakes and not (tally.examples or unconfirmed):
         raise next((each for each in mistakes if not isinstance(each, TooFewEffects)), mistakes[0])
     tally.summary += (f"Not checked: {mistake}." for mistake in mistakes)
@@ -297,28 +298,27 @@ def _explain(
     name: str,
     findings: Sequence[tuple[Sequence[Any], str]],
     history: History,
-    waited: str,
+    quiet: Quiet | None,
 ) -> None:
     """Present the first finding of a user's invariant."""
     anomaly = f"broken invariant {name}"
-    if not tally.is_first(anomaly, len(findings)):
-        return
     operations, message = findings[0]
+    last = (operations or history.operations)[-1]
+    if not tally.is_first(anomaly, last, len(findings)):
+        return
     reasons = []
     if len(findings) > 1:
         reasons.append(f"The invariant reported {len(findings):,} violations.")
     if not operations:
         reasons.append("It named no operation, so gong does not know when it first broke.")
-    reason = f"{' '.join(reasons)}\n{waited}".strip()
+    reason = f"{' '.join(reasons)}\n{_waited(quiet)}".strip()
     if operations:
         lines = [(each, _describe(each)) for each in operations[-_CITED_MAX:]]
-        key = operations[-1].key
-        tally.examples[anomaly] = counterexample_of(anomaly, key, message, lines, reason)
+        tally.examples[anomaly] = counterexample_of(anomaly, last.key, message, lines, reason)
     else:
         headline = f"Broken invariant {name}: {message}."
         details = Explanation(anomaly=anomaly, headline=headline, reason=reason)
-        last = history.operations[-1].index
-        tally.examples[anomaly] = Counterexample(last, (), str(details), details=details)
+        tally.examples[anomaly] = Counterexample(last.index, (), str(details), details=details)
 
 
 def _call(

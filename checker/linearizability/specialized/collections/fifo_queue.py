@@ -31,6 +31,7 @@ lazy from gong.checker.linearizability.key_engine import (
     Declined,
     Refuted,
     refuted,
+    with_evidence,
 )
 lazy from gong.checker.linearizability.specialized.collections import unknown_removals
 lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
@@ -90,7 +91,8 @@ def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     entries = [_entry(item) for item in watched(contents.items)]
     order = _sorted(entries)
     if isinstance(order, _Removal):
-        return _refute(order.cycle(), model)
+        cycle = order.cycle
+        return with_evidence(contents.operations(), model, lambda: _refute(cycle(), model))
     if placed:
         for gap, span in placed:
             moment = gap + 0.5

@@ -23,7 +23,7 @@ operations with unknown outcome.
 """
 
 from bisect import bisect_right
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterator
 from enum import Enum
 from typing import ClassVar
 
@@ -124,6 +124,10 @@ class Contents(Struct):
     """The takes with unknown outcome, in invocation order."""
     horizon: int
     """A rank after the whole history, at which the leftover items are taken."""
+
+    def operations(self) -> Iterator[Operation]:
+        """Yield the operations on the items."""
+        return (operation for item in self.items for operation in item.operations())
 
 
 class OperationNames(Struct):

@@ -17,6 +17,7 @@ from Lee and Mathur (see `lifetimes`), and the construction is gong's own. `test
 the engine with brute force.
 """
 
+from functools import partial
 from heapq import heappop, heappush
 from typing import Final
 
@@ -27,6 +28,7 @@ lazy from gong.checker.linearizability.key_engine import (
     Declined,
     Refuted,
     refuted,
+    with_evidence,
 )
 lazy from gong.checker.linearizability.specialized.collections import unknown_removals
 lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
@@ -79,7 +81,8 @@ def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     for number, item in enumerate(watched(contents.items)):
         life = _moments_of(item, ceiling)
         if isinstance(life, ItemOperation):
-            return _refute(contents, item, life, model)
+            evidence = partial(_refute, contents, item, life, model)
+            return with_evidence(contents.operations(), model, evidence)
         keyed += _keyed(item, life, number)
     # This is phase 2 in the module docstring. The sort keys are unique.
     keyed += [

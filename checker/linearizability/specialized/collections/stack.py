@@ -19,8 +19,10 @@ The characterization is from Abdulla et al. (see `lifetimes`) and is proved inde
 `tests/property` compares the engine with brute force.
 """
 
+from functools import partial
+
 lazy from gong.checker.limits import watched
-lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+lazy from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted, with_evidence
 lazy from gong.checker.linearizability.specialized.collections import unknown_removals
 lazy from gong.checker.linearizability.specialized.collections.cover import Cover
 lazy from gong.checker.linearizability.specialized.collections.lifetimes import (
@@ -68,7 +70,7 @@ def _arrange(contents: Contents, model: Model) -> list[ItemEvent] | Refuted:
     while left:
         stuck = [item for item in watched(left) if not _peel(item, cover, line)]
         if len(stuck) == len(left):
-            return refute(stuck, model)
+            return with_evidence(contents.operations(), model, partial(refute, stuck, model))
         left = stuck
     bursts = [
         (item.take.call, item)

@@ -23,6 +23,7 @@ go to the general search.
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Hashable, Iterator
+from functools import partial
 from itertools import accumulate, islice, pairwise
 from typing import Final, Self
 
@@ -33,6 +34,7 @@ lazy from gong.checker.linearizability.key_engine import (
     Declined,
     Refuted,
     refuted,
+    with_evidence,
 )
 lazy from gong.checker.linearizability.specialized.counters import rising_sums
 lazy from gong.checker.linearizability.specialized.dive import dive
@@ -102,11 +104,19 @@ def _beyond_bounds(part: list[Operation], model: Model) -> Refuted | None:
             answer = sign * operation.output
             there, since, before = surely.pop(operation.index)
             if answer < there:
-                return _of_too_many(operation, part, model, sign)
+                return with_evidence(
+                    [operation], model, partial(_of_too_many, operation, part, model, sign)
+                )
             if answer > most:
-                return _of_too_few(operation, part, model, sign)
+                return with_evidence(
+                    [operation], model, partial(_of_too_few, operation, part, model, sign)
+                )
             if before is not None and answer < since:
-                return _of_going_back(operation, before, part, model, sign)
+                return with_evidence(
+                    [operation],
+                    model,
+                    partial(_of_going_back, operation, before, part, model, sign),
+                )
             seen.read(operation, answer)
     return None
 

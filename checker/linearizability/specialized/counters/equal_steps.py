@@ -12,6 +12,8 @@ With arbitrary amounts the problem contains subset sum (see `different_steps`).
 A property test compares the engine with brute force.
 """
 
+from collections.abc import Callable
+from functools import partial
 from heapq import heappop, heappush
 
 from msgspec import Struct
@@ -29,6 +31,7 @@ lazy from gong.checker.linearizability.key_engine import (
     Declined,
     Refuted,
     refuted,
+    with_evidence,
 )
 lazy from gong.checker.linearizability.specialized.ranks import end
 lazy from gong.checker.model import Model
@@ -97,13 +100,13 @@ class _CounterCheck:
             else:
                 wanted = self._adds_before(operation.output)
                 if wanted is None:
-                    return self._refute_impossible(operation)
+                    return self._refuted(operation, self._refute_impossible)
                 if wanted < at_call[number]:
-                    return self._refute_late(operation, wanted)
+                    return self._refuted(operation, partial(self._refute_late, wanted=wanted))
                 last_end = -1
                 while wanted > len(self._adds):
                     if not self._pending:
-                        return self._refute_early(operation)
+                        return self._refuted(operation, self._refute_early)
                     last_end = max(last_end, self._pending[0][0])
                     self._add(is_done)
                 if last_end >= 0:
@@ -132,6 +135,9 @@ class _CounterCheck:
             if count < len(self._adds):
                 order.append(self._adds[count].index)
         return order
+
+    def _refuted(self, read: Operation, evidence: Callable[[Operation], Refuted]) -> Refuted:
+        return with_evidence([read], self._model, lambda: evidence(read))
 
     def _refute_impossible(self, read: Operation) -> Refuted:
         is_added_to = any(operation.f == "add" for operation in self._part)

@@ -23,13 +23,14 @@ Gibbons and Korach 1997, section 4.2 (see `blocks`). A property test compares th
 engine with brute force.
 """
 
-from collections.abc import Hashable
+import itertools
+from collections.abc import Callable, Hashable
 
 from msgspec import Struct
 
 lazy from gong.checker.explain.wording import describe_value
 lazy from gong.checker.limits import watched
-lazy from gong.checker.linearizability.key_engine import Declined, Refuted
+lazy from gong.checker.linearizability.key_engine import Declined, Refuted, with_evidence
 lazy from gong.checker.linearizability.specialized.blocks import Block, arrange, find_conflict
 lazy from gong.checker.linearizability.specialized.contradiction import contradiction
 lazy from gong.checker.linearizability.specialized.ranks import FOREVER, end
@@ -98,7 +99,7 @@ class _ChainCheck:
         blocks = [chain.block for chain in watched(bounded)]
         pair = find_conflict(blocks)
         if pair is not None:
-            return self._evidence.of_clash(bounded[pair[0]], bounded[pair[1]])
+            return self._refuted(self._evidence.of_clash, bounded[pair[0]], bounded[pair[1]])
         order = watched(arrange(blocks))
         return ChainOrder([node for position in order for node in chains[position]])
 
@@ -140,7 +141,7 @@ class _ChainCheck:
             if is_initial:
                 continue
             if not writers:
-                return self._evidence.of_unwritten(operation, value)
+                return self._refuted(self._evidence.of_unwritten, operation, value)
             node.write = writers[0]
             self._evidence.needed_by[writers[0].operation.index] = operation
             if writers[0].is_link:
@@ -180,12 +181,12 @@ class _ChainCheck:
         for write, node in watched(links):
             source = self._nodes[write.source]
             if source.follower is not None:
-                return self._evidence.of_used_twice(source, source.follower, node)
+                return self._refuted(self._evidence.of_used_twice, source, source.follower, node)
             source.follower = node
         reached = {id(node) for head in watched(self._heads) for node in walk(head)}
         for _, node in watched(links):
             if id(node) not in reached:
-                return self._refute_cycle(node)
+                return self._refuted(self._refute_cycle, node)
         return None
 
     def _schedule(self, chains: list[ValueChain]) -> ChainOrder | Refuted:
@@ -202,12 +203,12 @@ class _ChainCheck:
         pair = find_conflict([chain.block for chain in chains])
         if pair is not None:
             if all(parts[position].kind is recurring.BlockKind.OTHER for position in pair):
-                return self._evidence.of_clash(*(chains[position] for position in pair))
-            return self._contradiction([chains[position] for position in pair])
+                return self._refuted(self._evidence.of_clash, chains[pair[0]], chains[pair[1]])
+            return self._refuted(self._contradiction, [chains[position] for position in pair])
         order = recurring.schedule(parts, is_there=is_there)
         if isinstance(order, int):
             few = recurring.contradictory(parts, order, is_there=is_there)
-            return self._contradiction([chains[position] for position in few])
+            return self._refuted(self._contradiction, [chains[position] for position in few])
         nodes = [ValueNode(None, value, [])] if is_there else []
         for position in watched(order):
             for node in chains[position].nodes:
@@ -225,6 +226,11 @@ class _ChainCheck:
         if needs == self._recurring and (first.write is None or first.write.is_link):
             return recurring.BlockKind.FINDS if is_there else recurring.BlockKind.TAKES
         return recurring.BlockKind.WRITES if is_there else recurring.BlockKind.OTHER
+
+    def _refuted[*Facts](self, evidence: Callable[[*Facts], Refuted], *facts: *Facts) -> Refuted:
+        reads = (read for read, _ in self._accesses.reads)
+        operations = itertools.chain(reads, (write.operation for write in self._accesses.makes))
+        return with_evidence(operations, self._model, lambda: evidence(*facts))
 
     def _contradiction(self, chains: list[ValueChain]) -> Refuted:
         operations: dict[int, Operation] = {}
@@ -257,8 +263,11 @@ class _ChainCheck:
                 operation = node.write.operation
                 returned = end(operation)
                 if latest is not None and returned < latest[0]:
-                    return self._evidence.of_inversion(
-                        chain[latest[2] : position + 1], latest[1], operation
+                    return self._refuted(
+                        self._evidence.of_inversion,
+                        chain[latest[2] : position + 1],
+                        latest[1],
+                        operation,
                     )
                 if returned < earliest[0]:
                     earliest = returned, operation
@@ -270,8 +279,11 @@ class _ChainCheck:
             for read in watched(node.reads):
                 assert read.return_ is not None
                 if latest is not None and read.return_ < latest[0]:
-                    return self._evidence.of_inversion(
-                        chain[latest[2] : position + 1], latest[1], read
+                    return self._refuted(
+                        self._evidence.of_inversion,
+                        chain[latest[2] : position + 1],
+                        latest[1],
+                        read,
                     )
                 if read.return_ < earliest[0]:
                     earliest = read.return_, read

@@ -19,8 +19,9 @@ lazy from gong.checker.explain.findings import (
     SetCycle,
     mention,
 )
+lazy from gong.checker.explain.optional import optional
 lazy from gong.checker.limits import watched
-lazy from gong.checker.linearizability.key_engine import Declined, Refuted, refuted
+lazy from gong.checker.linearizability.key_engine import Declined, Refuted, refuted, with_evidence
 lazy from gong.checker.linearizability.specialized.ranks import end
 lazy from gong.checker.linearizability.specialized.toggles import ToggleKind, ToggleUse, decide
 lazy from gong.checker.model import Model
@@ -92,8 +93,9 @@ def of_element(part: list[Operation], model: Model, element: Hashable) -> Refute
     if not isinstance(found, Refuted):
         return Declined(f"element {show(element)} is not the only one that matters")
     culprit = next(u for u in uses if u.operation.index == found.counterexample.operation)
-    found = _of_what_was_known(culprit, uses, model) or found
-    return _with_its_change(found, part, changes)
+    with optional("explain the verdict"):
+        return _with_its_change(_of_what_was_known(culprit, uses, model) or found, part, changes)
+    return found  # type: ignore[unreachable]
 
 
 def _of_what_was_known(culprit: ToggleUse, uses: list[ToggleUse], model: Model) -> Refuted | None:
@@ -142,6 +144,10 @@ def of_cycle(part: list[Operation], model: Model, cycle: list[Link]) -> Refuted 
     elements = list(dict.fromkeys(link.element for link in cycle if link.element is not None))
     if len(elements) == 1:
         return of_element(part, model, elements[0])
+    return with_evidence(part, model, lambda: _of_several_elements(part, model, cycle))
+
+
+def _of_several_elements(part: list[Operation], model: Model, cycle: list[Link]) -> Refuted:
     mentions = tuple(
         _mention(part[link.before], [cycle[at - 1].element, link.element], model)
         for at, link in enumerate(cycle)

@@ -11,14 +11,14 @@ from bisect import bisect_right
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain, islice
 from math import inf
 from typing import Final
 
 from msgspec import structs
 
-lazy from gong.checker.counterexamples import counterexample_of
+lazy from gong.checker.counterexamples import counterexample_of, worded
 lazy from gong.checker.errors import ModelError
 lazy from gong.checker.explain.explanation import Anomaly
 lazy from gong.checker.limits import current_meter, watched
@@ -32,6 +32,7 @@ lazy from gong.checker.models.locality import Locality
 lazy from gong.checker.rows import field, taken
 lazy from gong.checker.stamps import first_regression, stamp_of
 lazy from gong.checker.support.shrink_steps import Rule, Step
+lazy from gong.checker.verdict import Counterexample
 lazy from gong.history import Operation, Outcome
 
 _SUSPECT_MIN: Final = 50
@@ -95,17 +96,18 @@ class Nearby:
             pairs = zip(live, (values[kind] for kind in self._problem.classes), strict=False)
             stamped = [structs.replace(o, stamp=(name, n)) for o, n in pairs if n is not None]
             if (fall := first_regression(stamped)) is not None:
-                falls.append((_end_of(fall.later), self._fallen(name, *fall)))
+                found = worded(fall.later, partial(self._fallen, name, *fall))
+                falls.append((_end_of(fall.later), Refuted(found, "versions", None)))
         return sorted(falls, key=lambda fall: fall[0])
 
-    def _fallen(self, name: str, earlier: Operation, later: Operation) -> Refuted:
+    def _fallen(self, name: str, earlier: Operation, later: Operation) -> Counterexample:
         lines = [(one, self._model.describe(self._model.action(one))) for one in (earlier, later)]
         summary = f"{name} fell from {stamp_of(earlier)[1]} to {stamp_of(later)[1]}"
         reason = f"Both operations show {name}, and the model only adds to it."
         found = counterexample_of(Anomaly.NO_VALID_ORDER, later.key, summary, lines, reason)
         key = Step(rule=Rule.KEY, operation=later.index, key=later.key)
         steps = key, Step(rule=Rule.VERSIONS, keep=found.operations)
-        return Refuted(replace(found, steps=steps, core=found.operations), "versions", None)
+        return replace(found, steps=steps, core=found.operations)
 
     def _searched(self, native: NativeSearch, suspect: int) -> Iterator[Refuted | None]:
         culprit = self._problem.rows[suspect]

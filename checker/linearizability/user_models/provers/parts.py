@@ -16,7 +16,7 @@ from typing import Final
 lazy from gong.checker.explain.diagnosis.own_models import difference_in_part
 lazy from gong.checker.explain.findings import mentions_in
 lazy from gong.checker.limits import current_meter, watched
-lazy from gong.checker.linearizability.key_engine import Refuted, refuted
+lazy from gong.checker.linearizability.key_engine import Refuted, refuted, with_evidence
 lazy from gong.checker.linearizability.search.causes import mention
 lazy from gong.checker.linearizability.search.culprit import first_failure
 lazy from gong.checker.linearizability.search.lowering import (
@@ -172,9 +172,13 @@ class InParts:
         )
         states = (self._closest.state,) if is_next else ()
         culprit = mention(problem, event)
-        finding = difference_in_part(culprit, states, problem.operations, projection.parts)
-        shown = [one.operation for one in mentions_in(finding)]
-        found = refuted("search", culprit.operation, shown, finding)
+
+        def evidence() -> Refuted:
+            finding = difference_in_part(culprit, states, problem.operations, projection.parts)
+            shown = [one.operation for one in mentions_in(finding)]
+            return refuted("search", culprit.operation, shown, finding)
+
+        found = with_evidence([culprit.operation], problem.model, evidence)
         window: tuple[Step, ...] = (
             Step(rule=Rule.PART, parts=projection.parts),
             Step(rule=Rule.UNTIL, operation=culprit.operation.index),
@@ -182,7 +186,7 @@ class InParts:
         if start is not None:
             window = (window[0], Step(rule=Rule.AFTER, operation=start), window[1])
         counterexample = replace(found.counterexample, window=window, states=states)
-        return Refuted(counterexample, found.rule, finding)
+        return Refuted(counterexample, found.rule, found.finding)
 
     def _candidates(self) -> Iterator[Parts]:
         """Yield the parts of the closest state that rule out the suspect's result, or a later one."""

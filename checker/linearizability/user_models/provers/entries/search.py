@@ -2,8 +2,10 @@
 
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
+lazy from gong.checker.counterexamples import worded
 lazy from gong.checker.errors import StepError
 lazy from gong.checker.limits import current_meter, watched
 lazy from gong.checker.linearizability.key_engine import Accepted, Refuted
@@ -109,7 +111,8 @@ class EntrySearch:
                 reject_false_marks(
                     self._model, ((one.behaviour.action, one in sweep.ignored) for one in ended)
                 )
-                yield Refuted(explained(sweep, stuck, self._part), RULE, None)
+                words = partial(explained, sweep, stuck, self._part)
+                yield Refuted(worded(stuck.call.operation, words), RULE, None)
             if is_exact:
                 return
 
