@@ -29,7 +29,7 @@ from gong.harness.stats.tables import (
     tables_of_groups,
     tables_of_history,
 )
-from gong.harness.timeline.availability import KINDS
+from gong.harness.timeline.parts import KINDS
 
 _DOT_PLOTS: Final = {
     "throughput": "Successful operations per second",

@@ -11,8 +11,8 @@ from gong.harness.report.latency import SERIES_MAX
 from gong.harness.stats.comparison import Group, Spread
 from gong.harness.stats.summary import PERCENTILES, Measured
 from gong.harness.stats.table import seconds_text
-from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.declared import family_of
+from gong.harness.timeline.parts import KINDS
 
 WIDTH: Final = 310
 _MARGIN: Final = 14

@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.stats.sources import system_of
 from gong.harness.stats.summary import Measured, Summary
-from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.failovers import Failover
+from gong.harness.timeline.parts import KINDS
 
 _DIFFERENCES: Final = {
     "The loads differ": {

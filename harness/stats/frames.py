@@ -7,8 +7,8 @@ from typing import Any, Final
 from gong.harness.stats.sources import stored_run_of
 from gong.harness.stats.summary import fault_summaries
 from gong.harness.timeline.access import Access
-from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.figures import Figures
+from gong.harness.timeline.parts import KINDS
 from gong.harness.timeline.shards import shards_of
 from gong.history import History, Outcome, load
 from gong.history.analysis import NS_PER_MS, NS_PER_S

@@ -8,8 +8,9 @@ from gong.harness.formatting.text import visible
 from gong.harness.stats.sources import Skipped
 from gong.harness.stats.summary import FaultSummary, Limits, Measured, Uncertain
 from gong.harness.stats.table import seconds_text
-from gong.harness.timeline.availability import KINDS, Availability
+from gong.harness.timeline.availability import Availability
 from gong.harness.timeline.failovers import never_failed_over, unconfirmed_delays
+from gong.harness.timeline.parts import KINDS
 from gong.harness.timeline.recoveries import Aftermath
 lazy from gong.harness.stats.outage_limit import too_busy
 lazy from gong.harness.timeline.load import overlap

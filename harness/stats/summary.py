@@ -10,10 +10,11 @@ from msgspec import Struct
 from gong.checker.input.coverage import never_succeeded
 from gong.harness.stats.sources import Source, StoredRun, stored_run_of
 from gong.harness.timeline.access import Access
-from gong.harness.timeline.availability import KINDS, Availability, Service
+from gong.harness.timeline.availability import Availability, Service
 from gong.harness.timeline.client_errors import error_groups
 from gong.harness.timeline.failovers import Failover
 from gong.harness.timeline.figures import Figures, Performance
+from gong.harness.timeline.parts import KINDS
 from gong.harness.timeline.recoveries import Aftermath
 from gong.harness.timeline.results import Miss
 from gong.harness.timeline.shards import victims_of
@@ -25,7 +26,7 @@ from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_MS, NS_PER_S, nearest_rank
 from gong.history.errors import TruncatedFile
 lazy from gong.harness.stats.outage_limit import Excess, excesses_of, longest_of
-lazy from gong.harness.timeline.load import loop_gaps_of
+lazy from gong.harness.timeline.load import loop_gaps_of, rounded_s
 
 ANY: Final = "any"
 """Stands beside `KINDS` for the outages in which no operation of any kind succeeded."""
@@ -375,11 +376,11 @@ def fault_summaries(figures: Figures) -> list[FaultSummary]:
     """Return the faults of a history that has times, with the recovery from each."""
 
     def recovery(kinds: Mapping[str, Availability], number: int) -> dict[str, float | None]:
-        found = {kind: each.recoveries_s[number] for kind, each in kinds.items()}
+        found = {kind: each.recoveries[number].seconds for kind, each in kinds.items()}
         return {kind: _rounded(found.get(kind)) for kind in KINDS}
 
     def met(kinds: Mapping[str, Availability], number: int) -> dict[str, bool]:
-        return {kind: kind in kinds and kinds[kind].met_requests[number] for kind in KINDS}
+        return {kind: kind in kinds and kinds[kind].recoveries[number].has_met for kind in KINDS}
 
     def after_end(number: int) -> dict[str, AfterEnd | None]:
         found = {kind: each.after_ends[number] for kind, each in figures.by_kind.items()}
@@ -392,13 +393,12 @@ def fault_summaries(figures: Figures) -> list[FaultSummary]:
     timeline = figures.timeline
     if not (timeline.history.has_times and timeline.faults):
         return []
-    origin = figures.load.start if figures.counts.total else timeline.faults[0].start
     return [
         FaultSummary(
             fault=fault.name,
             nodes=victims_of(fault, timeline.history),
-            start_s=round((fault.start - origin) / NS_PER_S, 3),
-            seconds=None if fault.end == inf else round((fault.until - fault.start) / NS_PER_S, 3),
+            start_s=rounded_s(fault.start - timeline.origin),
+            seconds=fault.seconds,
             recovery_s=recovery(figures.by_kind, number),
             met_requests=met(figures.by_kind, number),
             after_end=after_end(number),

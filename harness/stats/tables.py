@@ -21,8 +21,8 @@ from gong.harness.stats.comparison import (
 from gong.harness.stats.failovers import FAILOVERS, failover_table, tally_of
 from gong.harness.stats.summary import ANY, FaultSummary, Operations, Outages, Summary
 from gong.harness.stats.table import UNKNOWN, Table, seconds_text
-from gong.harness.timeline.availability import KINDS
 from gong.harness.timeline.bands import nodes_text
+from gong.harness.timeline.parts import KINDS
 from gong.history.analysis import UNAVAILABLE_S
 
 _PERCENTILES: Final = ("p50", "p90", "p99", "max")

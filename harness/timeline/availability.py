@@ -13,10 +13,10 @@ sets separately:
 """
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cache, cached_property
-from itertools import compress, count, pairwise, product
+from functools import cached_property
+from itertools import compress, count, pairwise
 from math import inf
 from typing import Final, NamedTuple
 
@@ -34,11 +34,12 @@ lazy from gong.harness.timeline.downtimes import Downtimes
 lazy from gong.harness.timeline.failovers import Failover, failovers_of
 lazy from gong.harness.timeline.load import Load
 lazy from gong.harness.timeline.outages import Found, OutageSearch
-lazy from gong.harness.timeline.parts import Parts
+lazy from gong.harness.timeline.parts import KINDS, Parts
 lazy from gong.harness.timeline.recoveries import (
     Aftermath,
+    Recovery,
     aftermaths_of,
-    recoveries_of,
+    recovery_of,
     requests_met,
 )
 lazy from gong.harness.timeline.responses import Responses
@@ -47,9 +48,6 @@ lazy from gong.harness.timeline.successes import column_of, operations_at
 lazy from gong.harness.timeline.suspects import Requests, Suspect, suspects_in
 lazy from gong.harness.timeline.timeline import Timeline
 lazy from gong.history import Operation, Outcome
-
-KINDS: Final = {"reads": (Access.READ,), "writes": (Access.WRITE, Access.UNKNOWN)}
-"""The kinds of operation whose outages are found separately."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,12 +60,8 @@ class Availability:
     last unserved request to the next success. The set may have been available in those times."""
     possible: Unavailability
     """The periods that are no outages, but in which no request went to a node that was up."""
-    periods: Sequence[Found]
-    """The outages and the `possible` ones, with the history's own times."""
-    recoveries_s: list[float | None]
-    """For each fault, the time in its failover, or else the longest outage that overlaps it. It is None
-    if there was no end, or if the fault met no request."""
-    met_requests: list[bool]
+    recoveries: list[Recovery]
+    """For each fault, the time in its failover, or else the longest outage that overlaps it."""
     after_ends: list[Aftermath | None]
     """For each fault, what followed its end. It is None without an end or without requests."""
     confirmed_after_ends: list[Aftermath | None]
@@ -88,8 +82,6 @@ class Overlong(NamedTuple):
     """One of `KINDS`, or None if no operation of any kind was served."""
     shard: str | None
     outage: Outage
-    is_confirmed: bool
-    """Whether it is too long even without the time in which no request was sent."""
     is_due_to_gaps: bool
     """Whether it is too long only with the time in which gong itself did not run."""
 
@@ -133,6 +125,7 @@ class Service:
         self.threshold_s: Final = threshold_s
         self.responses: Final = Responses(timeline, self.load.end, is_predicted)
         self._parts = Parts(timeline, self.responses)
+        self._found: dict[str | None, dict[str, list[Found]]] = {}
 
     @cached_property
     def outages(self) -> Unavailability:
@@ -151,66 +144,29 @@ class Service:
     @cached_property
     def by_kind(self) -> dict[str, Availability]:
         """The availability of each of `KINDS` that the load has."""
-        return self._with_failovers(None, self._of_system)
+        return self._availabilities(None)
 
     @cached_property
     def by_shard(self) -> dict[str, dict[str, Availability]]:
         """The same for each shard, or nothing if the history does not have several."""
-        return {shard: self._with_failovers(shard, each) for shard, each in self._of_shards.items()}
-
-    @cached_property
-    def _of_system(self) -> dict[str, Availability]:
-        return self._availabilities(self.kinds, self._overall)
-
-    @cached_property
-    def _of_shards(self) -> dict[str, dict[str, Availability]]:
-        reading, places = self._parts.only_reading, self._parts.shard_places
-        return {shard: self.of(each, reading.get(shard, ())) for shard, each in places.items()}
+        return {shard: self._availabilities(shard) for shard in self._parts.shard_places}
 
     @cached_property
     def failovers(self) -> list[Failover]:
         """The result for each fault of a run that has taken out a leader, and for each of its shards."""
 
-        @cache
         def outages(kind: str, shard: str | None) -> list[Wait]:
-            found = (self._of_system if shard is None else self._of_shards.get(shard, {})).get(kind)
-            return [each.wait for each in found.periods if each.is_outage] if found else []
+            return [each.wait for each in self._periods_of(shard).get(kind, ()) if each.is_outage]
 
         return [*failovers_of(self.timeline, self.load, self._parts, outages)]
-
-    def _with_failovers(
-        self, shard: str | None, kinds: dict[str, Availability]
-    ) -> dict[str, Availability]:
-        """Make the times of each failover the recoveries of its fault, so that there is one figure."""
-        own = [each for each in self.failovers if each.shard == shard]
-        for (kind, found), each in product(kinds.items(), own):
-            seconds = each.first_read_s if kind == "reads" else each.first_write_s
-            has_no_end = each.outcome == "missing" or found.recoveries_s[each.number] is None
-            has_no_end |= self.timeline.faults[each.number].until > self.load.end
-            was_met = has_no_end and found.met_requests[each.number]
-            found.met_requests[each.number] = seconds is not None or was_met
-            found.recoveries_s[each.number] = seconds
-        return kinds
-
-    def of(self, places: Sequence[int], reading: Collection[int] = ()) -> dict[str, Availability]:
-        """Return `by_kind` for any set of requests, whose places are in ascending order.
-
-        Those in `reading` count as reads, whatever they have written elsewhere.
-        """
-        accesses = bytes(map(self.responses.accesses.__getitem__, places))
-        if reading:
-            pairs = zip(places, accesses, strict=True)
-            accesses = bytes(Access.READ if place in reading else each for place, each in pairs)
-        timings = self.responses.served.at(places)
-        of_any_kind = self._periods(timings, self._overall)
-        return self._availabilities(_split(timings, accesses), of_any_kind)
 
     @cached_property
     def refused_writes(self) -> Availability | None:
         """The availability of writes if `doubtful` refusals are errors. It is None without any."""
         if not (self.responses.doubtful and self.timeline.history.has_times):
             return None
-        return self._availability(self._parts.writes[None], self._overall)
+        writes = self._parts.writes[None]
+        return self._availability("writes", writes, self._periods(writes, self._overall), ())
 
     def overlong(self, limit_s: float) -> Iterator[Overlong]:
         """Yield the outages of the system, of each kind and of each shard that exceed a limit.
@@ -222,10 +178,9 @@ class Service:
             for each in periods:
                 start, end = each.confirmed_start, self._end_of(each, kind, shard)
                 if (seconds := self._seconds(start, end)) > limit_s:
-                    is_confirmed = not kind or self._seconds(start, each.confirmed_end) > limit_s
                     is_due_to_gaps = seconds - self.timeline.gap_s(start, end) <= limit_s
                     found += (
-                        Overlong(kind, shard, outage, is_confirmed, is_due_to_gaps)
+                        Overlong(kind, shard, outage, is_due_to_gaps)
                         for outage in self._outages([each.wait]).windows
                     )
             yield from sorted(found, key=lambda each: -each.outage.seconds)
@@ -250,19 +205,18 @@ class Service:
     def _sets(self) -> Iterator[tuple[str | None, str | None, Sequence[Found]]]:
         """Yield the kind, the shard and the periods of each set to which a limit applies."""
         yield None, None, self._overall
-        for shard, kinds in ((None, self.by_kind), *self.by_shard.items()):
-            yield from ((kind, shard, each.periods) for kind, each in kinds.items())
+        for shard in (None, *self._parts.shard_places):
+            yield from ((kind, shard, each) for kind, each in self._periods_of(shard).items())
 
     def _end_of(self, period: Found, kind: str | None, shard: str | None) -> float:
         """Return until when a period counts towards a limit."""
         # One of many shards gets so few requests that the pauses between them are long.
-        has_pauses = shard is not None or (kind is not None and self.load.is_of_run)
+        has_pauses = shard is not None or (kind is not None and self.timeline.is_of_run)
         return period.confirmed_end if has_pauses else period.wait.end
 
     def _seconds(self, start: float, end: float) -> float:
-        """Return the length of the part of a period that lies within the load."""
-        first, last = self._counted
-        return (min(end, last) - max(start, first)) / NS_PER_S
+        """Return the length of a period without the start-up of a run."""
+        return (end - max(start, self._counted[0])) / NS_PER_S
 
     def without_success(self, limit_s: float) -> str | None:
         """Describe the longest period beyond a limit in which nothing succeeded, if it is no outage.
@@ -375,43 +329,74 @@ class Service:
         outcomes = self.responses.proven.outcomes
         return (self.responses.failures[place] for place in last.values() if outcomes[place])
 
-    @cached_property
+    @property
     def kinds(self) -> dict[str, Timings]:
         """The part of `Responses.served` for each of `KINDS` that the load has."""
-        return _split(self.responses.served, self.responses.accesses)
+        return self._kinds_of(None)
 
-    def _availabilities(
-        self, kinds: Mapping[str, Timings], wider: Sequence[Found]
-    ) -> dict[str, Availability]:
-        if not self.timeline.history.has_times:
-            return {}
-        return {kind: self._availability(timings, wider) for kind, timings in kinds.items()}
+    def _kinds_of(self, shard: str | None) -> dict[str, Timings]:
+        served = self._parts.served
+        return {kind: served[kind][shard] for kind in KINDS if served[kind][shard].calls}
 
-    def _availability(self, timings: Timings, wider: Sequence[Found]) -> Availability:
+    def _periods_of(self, shard: str | None) -> dict[str, list[Found]]:
+        """Return the outages and the possible ones of each kind, in a shard or in the system."""
+        if shard not in self._found:
+            wider = self._overall
+            if shard is not None:
+                of_any_kind = self.responses.served.at(self._parts.shard_places[shard])
+                wider = self._periods(of_any_kind, wider)
+            kinds = self._kinds_of(shard) if self.timeline.history.has_times else {}
+            self._found[shard] = {kind: self._periods(each, wider) for kind, each in kinds.items()}
+        return self._found[shard]
+
+    def _availabilities(self, shard: str | None) -> dict[str, Availability]:
+        kinds, failovers = self._kinds_of(shard), [f for f in self.failovers if f.shard == shard]
+        return {
+            kind: self._availability(kind, kinds[kind], periods, failovers)
+            for kind, periods in self._periods_of(shard).items()
+        }
+
+    def _availability(
+        self, kind: str, timings: Timings, periods: Sequence[Found], failovers: Sequence[Failover]
+    ) -> Availability:
         faults, threshold_s = self.timeline.faults, self.threshold_s
-        periods = self._periods(timings, wider)
         found = [each for each in periods if each.is_outage]
         waits = [each.wait for each in found]
-        recoveries = recoveries_of(faults, waits, timings.ok_returns, threshold_s=threshold_s)
         met = requests_met(faults, timings, threshold_s=threshold_s)
+        recoveries = [
+            recovery_of(fault, waits, timings, has_met=has_met, threshold_s=threshold_s)
+            for fault, has_met in zip(faults, met, strict=True)
+        ]
+        for each in failovers:
+            has_met = recoveries[each.number].has_met
+            recoveries[each.number] = self._recovery_in(each, kind, timings, has_met=has_met)
         aftermaths = aftermaths_of(faults, waits, timings, self.load, threshold_s)
-        pairs = list(zip(recoveries, met, strict=True))
         possible = [each.wait for each in periods]
         confirmed = [wait._replace(start=start, end=end) for wait, start, end in found]
         return Availability(
             outages=self._outages(waits),
             confirmed=self._outages(confirmed),
             possible=self._outages([each.wait for each in periods if not each.is_outage]),
-            periods=periods,
             confirmed_after_ends=aftermaths_of(faults, confirmed, timings, self.load, threshold_s),
             possible_after_ends=aftermaths_of(faults, possible, timings, self.load, threshold_s),
-            recoveries_s=[s if has_met or s != 0 else None for s, has_met in pairs],
-            met_requests=[has_met or s != 0 for s, has_met in pairs],
+            recoveries=recoveries,
             after_ends=[
                 after if has_met or (after and after.seconds) else None
                 for after, has_met in zip(aftermaths, met, strict=True)
             ],
         )
+
+    def _recovery_in(
+        self, failover: Failover, kind: str, timings: Timings, *, has_met: bool
+    ) -> Recovery:
+        """Return the time of a failover as the recovery of its fault, so that there is one figure."""
+        seconds = failover.first_read_s if kind == "reads" else failover.first_write_s
+        if seconds is not None:
+            return Recovery(seconds, has_met=True)
+        successes, healing = timings.ok_returns, self.timeline.faults[failover.number].until
+        has_resumed = bisect_left(successes, healing) < bisect_right(successes, self.load.end)
+        has_no_end = failover.outcome == "missing" or not has_resumed
+        return Recovery(None, has_met=has_met and has_no_end)
 
     def _periods(self, timings: Timings, wider: Sequence[Found]) -> list[Found]:
         if not self.timeline.history.has_times:
@@ -474,15 +459,6 @@ def _is_unserved(timings: Timings, place: int, now: float, has_waited: float) ->
     if timings.returns[place] < now:
         return bool(timings.outcomes[place])  # OK has the index 0
     return timings.calls[place] < has_waited
-
-
-def _split(timings: Timings, accesses: bytes) -> dict[str, Timings]:
-    """Return the timings of each of `KINDS` that occurs among the accesses."""
-    masks = {
-        kind: accesses.translate(bytes(code in members for code in range(256)))
-        for kind, members in KINDS.items()
-    }
-    return {kind: timings.chosen(mask) for kind, mask in masks.items() if 1 in mask}
 
 
 def _longer_than(limit_s: float, outages: Unavailability) -> list[Outage]:

@@ -11,6 +11,7 @@ from typing import Final
 
 lazy from gong.harness.timeline.bands import Leader, node_number
 lazy from gong.harness.timeline.faults import Fault
+lazy from gong.harness.timeline.load import rounded_s
 lazy from gong.harness.timeline.successes import Successes
 lazy from gong.history.analysis import NS_PER_S
 
@@ -60,7 +61,7 @@ def successors_of(
             if fault.start < leader.time <= next_start
             and not writes.between(fault.end, leader.time - FAILOVER_S * NS_PER_S)
         ]
-        found.append(_new_among(after, fault, _last_seen(leaders, fault.start)))
+        found.append(_new_among(after, fault, last_seen(leaders, fault.start)))
     return found
 
 
@@ -76,14 +77,14 @@ def coverage_of(
     """Return the coverage of each fault, with times that count from `origin`."""
     found = []
     for fault, new in zip(faults, successors, strict=True):
-        before = _last_seen(leaders, fault.start)
+        before = last_seen(leaders, fault.start)
         is_leaderless = _starts_without_leader(fault, leaders, writes)
         found.append(
             Coverage(
                 fault=fault.name,
                 nodes=fault.nodes,
-                start_s=_seconds(fault.start - origin),
-                seconds=None if fault.until == inf else _seconds(fault.until - fault.start),
+                start_s=rounded_s(fault.start - origin),
+                seconds=fault.seconds,
                 hit_leader=_hit_leader(fault, before, is_leaderless=is_leaderless),
                 leader_changed=bool(new) if before or new else None,
                 reads=reads.between(fault.in_place, fault.until),
@@ -103,11 +104,7 @@ def by_kind(covered: Sequence[Coverage]) -> dict[str, list[Coverage]]:
     return kinds
 
 
-def _seconds(nanoseconds: float) -> float:
-    return round(nanoseconds / NS_PER_S, 3)
-
-
-def _last_seen(leaders: Sequence[Leader], time: float) -> dict[str, Leader]:
+def last_seen(leaders: Sequence[Leader], time: float) -> dict[str, Leader]:
     """Return the node that was last seen as the leader of each shard."""
     return {leader.shard: leader for leader in leaders if leader.time <= time}
 
@@ -119,7 +116,7 @@ def _starts_without_leader(fault: Fault, leaders: Sequence[Leader], writes: Succ
     """
     if fault.value.get("leader") is True:
         return False
-    crashes = (leader.killed for leader in _last_seen(leaders, fault.start).values())
+    crashes = (leader.killed for leader in last_seen(leaders, fault.start).values())
     return any(time < fault.start and not writes.between(time, fault.start) for time in crashes)
 
 

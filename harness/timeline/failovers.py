@@ -10,28 +10,32 @@ tell which node has responded. Under a partition, only the writes after the elec
 
 from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from itertools import pairwise
+from dataclasses import dataclass
+from itertools import compress, pairwise
 from math import inf
-from typing import Final, Literal, NamedTuple
+from operator import not_
+from typing import Final, Literal
 
 from msgspec import structs
 
 lazy from gong.harness.formatting.text import name_text
 lazy from gong.harness.timeline.access import Access
 lazy from gong.harness.timeline.bands import NUMBERED_SHARD, nodes_text
-lazy from gong.harness.timeline.faults import Fault, LeaderLoss, cluster_size
-lazy from gong.harness.timeline.load import Load
-lazy from gong.harness.timeline.parts import Parts
+lazy from gong.harness.timeline.coverage import last_seen
+lazy from gong.harness.timeline.faults import Fault, LeaderLoss
+lazy from gong.harness.timeline.load import Load, rounded_s
+lazy from gong.harness.timeline.parts import Parts, Write
 lazy from gong.harness.timeline.recoveries import longest_within
 lazy from gong.harness.timeline.rejoins import Rejoins
 lazy from gong.harness.timeline.timeline import Timeline
+lazy from gong.history import Outcome
 lazy from gong.history.analysis import NS_PER_S, UNAVAILABLE_S, Wait
 
 _KILL_WAIT_S: Final = 9.999
 """For how long each kill of a leader waits for an election, less the error of rounding."""
-_NO_LEADER: Final = "gong saw no new leader"
+_NO_LEADER: Final = "gong saw no new leader during the fault"
 
+type _Outcome = Literal["served", "missing", "not measured"]
 type Outages = Callable[[str, str | None], Sequence[Wait]]
 """Returns the outages of the "reads" or the "writes" of a shard, or of the whole system."""
 
@@ -126,33 +130,17 @@ def failovers_of(
     timeline: Timeline, load: Load, parts: Parts, outages: Outages
 ) -> Iterator[Failover]:
     """Yield a result for each fault on a leader, and for each shard that it has hit."""
-    rejoins, results = Rejoins(timeline, parts), list[tuple[_Trial, Failover]]()
+    rejoins, trials = Rejoins(timeline, parts), list[tuple[_Trial, float, list[str]]]()
     # Without leaders, gong has withdrawn its guess that the system has any.
     for number, fault in enumerate(timeline.faults if timeline.leaders else ()):
         if (loss := fault.leader_loss or _unrecorded_loss(fault, timeline, load)) is not None:
-            trial = _Trial(number, loss, timeline=timeline, load=load, parts=parts, outages=outages)
             rejoined, absent = rejoins.time_of(fault, loss), rejoins.absent_at(fault, loss)
-            rejoin_s = _seconds(max(rejoined - loss.until, 0)) if rejoined < inf else None
-            lacks_majority = 2 * len({*absent, *fault.nodes}) >= cluster_size(timeline.history)
             for shard in loss.shards or (None,):
-                found = replace(trial.failover(shard), rejoin_s=rejoin_s)
-                if absent and lacks_majority:
-                    found = _without(absent, found)
-                results.append((trial, found))
-    elected = {(each.fault, each.shard) for _, each in results if each.has_election}
-    for trial, each in results:
-        is_open = each.outcome == "not measured" and (each.fault, each.shard) not in elected
-        found = trial.after_whole_wait(each) if is_open else each
-        yield _until_healing(found) if found.outcome == "missing" else found
-
-
-def _until_healing(missing: Failover) -> Failover:
-    """Forget the service that returned with the old leader, because gong has chosen when that was."""
-    write_s, read_s = (
-        None if seconds is None or seconds > (missing.ended_s or inf) else seconds
-        for seconds in (missing.first_write_s, missing.first_read_s)
-    )
-    return replace(missing, first_write_s=write_s, first_read_s=read_s)
+                trial = _Trial(number, loss, shard, timeline=timeline, load=load, parts=parts)
+                trials.append((trial, rejoined, absent))
+    electing = {trial.subject for trial, _, _ in trials if trial.has_election}
+    for trial, rejoined, absent in trials:
+        yield trial.failover(outages, rejoined, absent, can_elect=trial.subject in electing)
 
 
 def _unrecorded_loss(fault: Fault, timeline: Timeline, load: Load) -> LeaderLoss | None:
@@ -165,192 +153,113 @@ def _unrecorded_loss(fault: Fault, timeline: Timeline, load: Load) -> LeaderLoss
     loss = LeaderLoss(
         nodes=fault.nodes, shards=(), until=int(load.end), bound_s=inf, is_tolerable=True
     )
-    leaders = {each.shard: each.name for each in timeline.leaders if each.time <= fault.start}
-    shards = (shard for shard, name in leaders.items() if loss.includes(name))
+    leaders = last_seen(timeline.leaders, fault.start)
+    shards = (shard for shard, leader in leaders.items() if loss.includes(leader.name))
     return structs.replace(loss, shards=(*shards,)) if len(leaders) > 1 else loss
 
 
-def _without(absent: Sequence[str], failover: Failover) -> Failover:
-    """Return the result of a failover that may have waited for these nodes."""
-    reason = f"{nodes_text(absent)} had not rejoined"
-    return replace(
-        failover, outcome="not measured", reason=reason, stalled_s=0.0, absent=(*absent,)
-    )
-
-
-class _Write(NamedTuple):
-    call: float
-    end: float
-    key: Hashable
-    is_ok: bool
-    is_at_victim: bool
-
-
 class _Trial:
-    """The period from the start of one fault until its healing or the end of the load."""
+    """One shard from the start of a fault until its healing or the end of the load.
+
+    All times are the history's own. Infinity stands for something that did not happen.
+    """
 
     def __init__(
         self,
         number: int,
         loss: LeaderLoss,
+        shard: str | None,
         *,
         timeline: Timeline,
         load: Load,
         parts: Parts,
-        outages: Outages,
     ) -> None:
         fault = self._fault = timeline.faults[number]
-        self._number, self._loss, self._timeline = number, loss, timeline
-        self._load, self._parts, self._outages = load, parts, outages
+        self._number, self._loss, self._shard = number, loss, shard
+        self._timeline, self._load, self._parts = timeline, load, parts
+        self.subject: Final = fault.name, shard
         self._end: Final = max(fault.start, min(loss.until, load.end))
-        is_stop = (fault.is_crash or fault.is_pause) and not fault.declared.stops_gradually
-        self._is_stop: Final = is_stop
-        may_be_reads = Access.UNKNOWN in map(timeline.accesses.of, timeline.names)
-        self._is_write_proof: Final = is_stop and not may_be_reads
-        """Whether any successful write of the shard shows that its successor serves."""
+        self._is_stop = (fault.is_crash or fault.is_pause) and not fault.declared.stops_gradually
+        self._writes: Final = [*parts.writes_between(fault.start, self._end, shard)]
+        self._successes: Final = sorted(
+            each.end for each in self._writes if self._is_ok(each) and not self._is_at_victim(each)
+        )
+        self._successor: Final = timeline.successor(number, shard)
+        seen = self._successor.time if self._successor else inf
+        self._stopped, self._served = self._interruption(seen)
+        # gong may have asked for the leader only after the healing.
+        self._elected: Final = min(seen, self._served)
+        self.has_election: Final = self._elected <= loss.until
 
-    def failover(self, shard: str | None) -> Failover:
-        fault, until, has_keys = self._fault, self._loss.until, shard in self._parts.writes
-        writes = [*self._writes(shard)] if has_keys else []
-        successor = self._timeline.successor(self._number, shard)
-        seen = successor.time if successor else inf
-        stopped, served = self._interruption(writes, seen)
-        elected = min(seen, served)  # gong may have asked for the leader only after the healing
-        outcome, reason = self._outcome(shard, elected, served, has_writes=bool(writes))
-        ended = served if served < inf else elected if outcome == "served" else self._end
-        first_write = self._steady_since(writes) if reason == _NO_LEADER else served
-        if reason == _NO_LEADER and first_write < inf:
-            reason += ", although other nodes served writes"
-        elif reason == _NO_LEADER and successor:
-            reason += " before the healing"
-        elif outcome != "missing" and served == inf:
-            first_write = self._end_of_outage("writes", shard, until) or inf
-        first_read = self._first_read(shard, min(served, until)) if has_keys else inf
-        if not has_keys:
-            writes = [*self._writes_of_stopped_keys(shard)]
-        waited = max((each.end for each in writes if _is_unserved(each)), default=stopped)
-        named = self._timeline.history.header.get("nemesis") or ()
+    def failover(
+        self, outages: Outages, rejoined: float, absent: Sequence[str], *, can_elect: bool
+    ) -> Failover:
+        """Return the result. `can_elect` says whether any trial of this `subject` had an election."""
+        fault, until, timeline = self._fault, self._loss.until, self._timeline
+        outcome, reason, ended = self._outcome(absent, can_elect=can_elect)
+        first_read = self._served_again("reads", outages)
+        first_write = self._served if self._served < inf else self._served_again("writes", outages)
+        if outcome == "missing":  # gong has chosen when the service returns with the old leader
+            first_read, first_write = (t if t <= until else inf for t in (first_read, first_write))
+            if first_write < inf and not self.has_election and self._has_steady_writes():
+                reason += ", although other nodes served writes"
+            else:
+                first_write = inf
+        named = timeline.history.header.get("nemesis") or ()
         return Failover(
             fault=fault.name,
             number=self._number,
             nodes=fault.nodes,
-            start_s=_seconds(fault.start - self._load.start),
-            shard=shard,
+            start_s=rounded_s(fault.start - timeline.origin),
+            shard=self._shard,
             outcome=outcome,
-            seconds=_seconds(ended - fault.start),
+            seconds=rounded_s(ended - fault.start),
             reason=reason,
-            election_s=self._since_start(elected),
-            stalled_s=_seconds(max(min(waited, elected, self._end) - stopped, 0)),
+            election_s=self._since_start(self._elected),
+            stalled_s=0.0 if absent else self._stalled_s(),
             is_required=fault.name in named and fault.value.get("leader") is True,
-            successor=successor.name if successor else None,
+            successor=self._successor.name if self._successor else None,
+            rejoin_s=rounded_s(max(rejoined - until, 0)) if rejoined < inf else None,
+            absent=(*absent,),
             first_write_s=self._since_start(first_write),
             first_read_s=self._since_start(first_read),
-            ended_s=self._since_start(fault.until),
-            gap_s=round(self._timeline.gap_s(fault.start, ended), 3),
+            ended_s=fault.seconds,
+            gap_s=round(timeline.gap_s(fault.start, ended), 3),
         )
 
     def _since_start(self, time: float) -> float | None:
-        return _seconds(time - self._fault.start) if time < inf else None
+        return rounded_s(time - self._fault.start) if time < inf else None
 
-    def _outcome(
-        self, shard: str | None, elected: float, served: float, *, has_writes: bool
-    ) -> tuple[Literal["served", "missing", "not measured"], str]:
-        has_election = elected <= self._loss.until
-        if served < inf:
-            return "served", ""
-        if has_election and not has_writes:
-            if self._load.end < elected:
-                return "not measured", "the load ended first"
-            return "served", "gong knows of no write to it during the fault"
-        if doubt := self._doubt(shard, has_election=has_election):
-            return "not measured", doubt
-        return "missing", "its new leader served no write" if has_election else _NO_LEADER
+    def _outcome(self, absent: Sequence[str], *, can_elect: bool) -> tuple[_Outcome, str, float]:
+        """Return the outcome, its reason, and the time until which `Failover.seconds` counts."""
+        if not can_elect and self._has_awaited_election():
+            reason = _NO_LEADER
+            if self._is_numbered:
+                reason += (
+                    "; if one of the leaders can take over from another, the adapter's `leads` "
+                    "must return the shards of a node"
+                )
+            return "missing", reason, self._loss.until
+        if absent:
+            reason = f"{nodes_text(absent)} had not rejoined"
+            return "not measured", reason, min(self._served, self._end)
+        if self._served < inf:
+            return "served", "", self._served
+        if self.has_election and not self._writes and self._elected <= self._load.end:
+            return "served", "gong knows of no write to it during the fault", self._elected
+        if doubt := self._doubt():
+            return "not measured", doubt, self._end
+        reason = "its new leader served no write" if self.has_election else _NO_LEADER
+        return "missing", reason, self._end
 
-    def _end_of_outage(self, kind: str, shard: str | None, until: float) -> float | None:
-        """Return the end of the longest outage until a time. That is infinity if it had none."""
-        wait = longest_within(self._outages(kind, shard), self._fault.start, until)
-        return wait and (wait.end if wait.has_ended else inf)
-
-    def _first_read(self, shard: str | None, until: float) -> float:
-        """Return when the outage of reads ended, or else the first that was sent before a time."""
-        if (end := self._end_of_outage("reads", shard, until)) is not None:
-            return end
-        start, responses = self._fault.start, self._parts.responses
-        timings, shards = responses.served, shard and self._parts.labels("shard")
-        served = (
-            timings.returns[place]
-            for place in range(bisect_left(timings.calls, start), bisect_left(timings.calls, until))
-            if responses.accesses[place] == Access.READ
-            and not timings.outcomes[place]  # OK has the index 0
-            and (not shards or shards[place] == shard)
-        )
-        return min(served, default=inf)
-
-    def after_whole_wait(self, failover: Failover) -> Failover:
-        """Call a failover missing if a kill of the leader has waited in vain for an election.
-
-        A kill waits even beyond a time limit, so that a short run cannot pass without a failover.
-        """
-        fault, waited_s = self._fault, _seconds(self._loss.until - self._fault.start)
-        is_kill = fault.is_crash and fault.value.get("leader") and len(fault.nodes) == 1
+    def _has_awaited_election(self) -> bool:
+        """A kill waits even beyond a time limit, so that a short run cannot pass without a failover."""
+        fault, waited_s = self._fault, rounded_s(self._loss.until - self._fault.start)
+        is_kill = fault.is_crash and bool(fault.value.get("leader")) and len(fault.nodes) == 1
         is_alone = not any(each.start < fault.start < each.end for each in self._timeline.faults)
-        if not (is_kill and is_alone and waited_s >= _KILL_WAIT_S):
-            return failover
-        reason = _NO_LEADER
-        if str(failover.shard).startswith(NUMBERED_SHARD):
-            reason += (
-                "; if one of the leaders can take over from another, the adapter's `leads` must "
-                "return the shards of a node"
-            )
-        return replace(failover, outcome="missing", seconds=waited_s, reason=reason)
+        return is_kill and is_alone and waited_s >= _KILL_WAIT_S
 
-    def _writes(self, shard: str | None) -> Iterator[_Write]:
-        """Yield the writes that were sent in the period."""
-        writes, nodes = self._parts.writes[shard], self._parts.responses.nodes
-        first = bisect_left(writes.calls, self._fault.start)
-        for place in range(first, bisect_left(writes.calls, self._end)):
-            position, end = writes.positions[place], writes.returns[place]
-            is_ok = not writes.outcomes[place] and end <= self._loss.until  # OK has the index 0
-            # A node that is down serves nothing, so its clients must have found another one.
-            is_at_victim = not self._is_stop and self._loss.includes(nodes[position])
-            yield _Write(writes.calls[place], end, self._parts.keys[position], is_ok, is_at_victim)
-
-    def _interruption(self, writes: Sequence[_Write], seen: float) -> tuple[float, float]:
-        """Return when the shard stopped serving, and when other nodes began to, or infinity."""
-        start = self._fault.start
-        successes = sorted(each.end for each in writes if each.is_ok and not each.is_at_victim)
-        times = [start, *successes, inf]
-        if self._is_write_proof and seen < inf:
-            return start, times[1]
-        elected = seen if seen <= self._loss.until else inf
-        gaps = [*pairwise(times[: bisect_left(times, elected) + 1])]
-        # gong sees an election late. If the writes stopped for it, their return is more exact.
-        left, right = max(gaps, key=lambda gap: gap[1] - gap[0])
-        unserved = (each for each in writes if _is_unserved(each))
-        has_stopped = any(each.call < right and each.end > left for each in unserved)
-        is_outage = has_stopped and right - left > UNAVAILABLE_S * NS_PER_S
-        return (left, right) if is_outage else gaps[-1]
-
-    def _steady_since(self, writes: Sequence[_Write]) -> float:
-        """Return when other nodes served their first write, or infinity if they stalled at any time."""
-        successes = sorted(each.end for each in writes if each.is_ok and not each.is_at_victim)
-        gaps = pairwise([self._fault.start, *successes, self._end])
-        has_stall = any(right - left >= self._loss.bound_s * NS_PER_S for left, right in gaps)
-        return successes[0] if successes and not has_stall else inf
-
-    def _writes_of_stopped_keys(self, shard: str | None) -> Iterator[_Write]:
-        """Without `shard_of`, yield each key's repeated writes until one was served."""
-        if self._parts.shard_places or str(shard).startswith(NUMBERED_SHARD):
-            return
-        tried, served = set[Hashable](), set[Hashable]()
-        for write in self._writes(None):
-            if not (_is_unserved(write) or write.is_at_victim):
-                served.add(write.key)
-            elif write.key in tried and write.key not in served:
-                yield write
-            tried.add(write.key)
-
-    def _doubt(self, shard: str | None, *, has_election: bool) -> str:
+    def _doubt(self) -> str:
         """Say why the fault does not show that the failover is missing, if it does not."""
         fault, loss, timeline = self._fault, self._loss, self._timeline
         others = (each for each in timeline.faults if each is not fault)
@@ -358,19 +267,78 @@ class _Trial:
             return "another fault was in place"
         if not loss.is_tolerable:
             return "too many nodes were out"
-        if self._end - fault.start < loss.bound_s * NS_PER_S:
+        is_short = self._end - fault.start < loss.bound_s * NS_PER_S
+        if is_short or (self.has_election and not self._writes):
             is_last = self._load.end < loss.until + UNAVAILABLE_S * NS_PER_S
             return f"the {'load' if is_last else 'fault'} ended first"
-        if str(shard).startswith(NUMBERED_SHARD):
+        if self._is_numbered:
             return "the adapter's `leads` names no shards"
-        if has_election and ("acquire" in timeline.names or not timeline.accesses.is_built_in):
+        may_refuse = "acquire" in timeline.names or not timeline.accesses.is_built_in
+        if self.has_election and may_refuse:
             return "the new leader may have been right to refuse the writes"
         return ""
 
+    @property
+    def _is_numbered(self) -> bool:
+        return str(self._shard).startswith(NUMBERED_SHARD)
 
-def _is_unserved(write: _Write) -> bool:
-    return not write.is_ok or write.end - write.call > UNAVAILABLE_S * NS_PER_S
+    def _interruption(self, seen: float) -> tuple[float, float]:
+        """Return when the shard stopped serving writes, and when the successor began to."""
+        start, timeline = self._fault.start, self._timeline
+        times = [start, *self._successes, inf]
+        may_be_reads = Access.UNKNOWN in map(timeline.accesses.of, timeline.names)
+        if self._is_stop and not may_be_reads and seen < inf:  # any write is the successor's
+            return start, times[1]
+        elected = seen if seen <= self._loss.until else inf
+        gaps = [*pairwise(times[: bisect_left(times, elected) + 1])]
+        # gong sees an election late. If the writes stopped for it, their return is more exact.
+        left, right = max(gaps, key=lambda gap: gap[1] - gap[0])
+        unserved = filter(self._is_unserved, self._writes)
+        has_stopped = any(each.call < right and each.end > left for each in unserved)
+        is_outage = has_stopped and right - left > UNAVAILABLE_S * NS_PER_S
+        return (left, right) if is_outage else gaps[-1]
 
+    def _served_again(self, kind: str, outages: Outages) -> float:
+        """Return the end of the longest outage of a kind of request, or else its first success."""
+        start, until = self._fault.start, min(self._served, self._loss.until)
+        if (timings := self._parts.served[kind].get(self._shard)) is None:
+            return inf
+        if wait := longest_within(outages(kind, self._shard), start, until):
+            return wait.end if wait.has_ended else inf
+        sent = slice(bisect_left(timings.calls, start), bisect_left(timings.calls, until))
+        is_ok = map(not_, timings.outcomes[sent])  # OK has the index 0
+        return min(compress(timings.returns[sent], is_ok), default=inf)
 
-def _seconds(nanoseconds: float) -> float:
-    return round(nanoseconds / NS_PER_S, 3)
+    def _has_steady_writes(self) -> bool:
+        """Return whether other nodes served writes, and never stalled for as long as the bound."""
+        gaps = pairwise([self._fault.start, *self._successes, self._end])
+        has_stall = any(right - left >= self._loss.bound_s * NS_PER_S for left, right in gaps)
+        return bool(self._successes) and not has_stall
+
+    def _stalled_s(self) -> float:
+        has_keys = self._shard in self._parts.writes
+        writes = self._writes if has_keys else self._writes_of_stopped_keys()
+        waited = max((each.end for each in writes if self._is_unserved(each)), default=-inf)
+        return rounded_s(max(min(waited, self._elected, self._end) - self._stopped, 0))
+
+    def _writes_of_stopped_keys(self) -> Iterator[Write]:
+        """Without `shard_of`, yield each key's repeated writes until one was served."""
+        if self._parts.shard_places or self._is_numbered:
+            return
+        tried, served = set[Hashable](), set[Hashable]()
+        for write in self._parts.writes_between(self._fault.start, self._end):
+            if not (self._is_unserved(write) or self._is_at_victim(write)):
+                served.add(write.key)
+            elif write.key in tried and write.key not in served:
+                yield write
+            tried.add(write.key)
+
+    def _is_ok(self, write: Write) -> bool:
+        return write.outcome is Outcome.OK and write.end <= self._loss.until
+
+    def _is_unserved(self, write: Write) -> bool:
+        return not self._is_ok(write) or write.end - write.call > UNAVAILABLE_S * NS_PER_S
+
+    def _is_at_victim(self, write: Write) -> bool:
+        """A node that is down serves nothing, so its clients must have found another one."""
+        return not self._is_stop and self._loss.includes(write.node)

@@ -17,6 +17,7 @@ lazy from gong.harness.timeline.bands import CLUSTER, Band, Faults, node_number,
 lazy from gong.harness.timeline.declared import Declared, declared_by, family_of, is_crash, is_pause
 lazy from gong.harness.timeline.earlier_runs import has_ids
 lazy from gong.harness.timeline.foreign_faults import read_faults
+lazy from gong.harness.timeline.load import rounded_s
 lazy from gong.history import Event, History, Invocation
 
 CLIENTS: Final = "clients"
@@ -100,6 +101,11 @@ class Fault:
     def until(self) -> float:
         """The end that the figures show. The loss of a leader ends when its healing begins."""
         return min(self.leader_loss.until, self.end) if self.leader_loss else self.end
+
+    @property
+    def seconds(self) -> float | None:
+        """The length that the figures show, or None if nothing ended the fault."""
+        return None if self.until == inf else rounded_s(self.until - self.start)
 
     @property
     def healed(self) -> float:

@@ -127,15 +127,21 @@ class Figures:
         return self.service.by_shard
 
     @cached_property
-    def leader_changes(self) -> int:
-        """How often another node was seen to lead a shard, counted from the first call."""
-        leading: dict[str, str] = {}
-        changes = 0
+    def leaders(self) -> dict[str, list[str]]:
+        """The nodes that led each shard, in order. Changes before the first call do not count."""
+        found: dict[str, list[str]] = {}
         for leader in self.timeline.leaders:
-            is_new = leading.get(leader.shard, leader.name) != leader.name
-            changes += is_new and leader.time >= self.load.start and self.service.responses.size > 0
-            leading[leader.shard] = leader.name
-        return changes
+            names = found.setdefault(leader.shard, [])
+            if leader.time < self.load.start or not self.service.responses.size:
+                names.clear()
+            if names[-1:] != [leader.name]:
+                names.append(leader.name)
+        return found
+
+    @property
+    def leader_changes(self) -> int:
+        """How often another node was seen to lead a shard."""
+        return sum(len(names) - 1 for names in self.leaders.values())
 
     @cached_property
     def most_in_flight(self) -> int:

@@ -48,6 +48,11 @@ def loop_gaps_of(history: History) -> list[tuple[int, int]]:
         return []
 
 
+def rounded_s(nanoseconds: float) -> float:
+    """Return a length in seconds, with the precision at which results store it."""
+    return round(nanoseconds / NS_PER_S, 3)
+
+
 def overlap(gaps: Iterable[tuple[float, float]], start: float, end: float) -> float:
     """Return how much of a period these gaps cover."""
     return sum(max(min(right, end) - max(left, start), 0) for left, right in gaps)

@@ -1,11 +1,13 @@
-"""Say to which shard, node and key each request belongs."""
+"""Say to which kind, shard, node and key each request belongs."""
 
+from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Sequence
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from functools import cached_property
 from itertools import compress, count
+from typing import Final, NamedTuple
 
-lazy from gong.harness.timeline.access import TXN, Access
+from gong.harness.timeline.access import TXN, Access
 lazy from gong.harness.timeline.clients import Sources, clients_of
 lazy from gong.harness.timeline.responses import Responses
 lazy from gong.harness.timeline.shards import in_order, recorded_shards, shards_of
@@ -15,6 +17,20 @@ lazy from gong.harness.timeline.suspects import Part
 lazy from gong.harness.timeline.timeline import Timeline
 lazy from gong.history import Outcome
 lazy from gong.history.analysis import Timings
+lazy from gong.history.columns import OUTCOMES
+
+KINDS: Final = {"reads": (Access.READ,), "writes": (Access.WRITE, Access.UNKNOWN)}
+"""The kinds of operation whose outages are found separately."""
+
+
+class Write(NamedTuple):
+    """One of `Parts.writes`."""
+
+    call: float
+    end: float
+    outcome: Outcome
+    node: str | None
+    key: Hashable
 
 
 class Parts:
@@ -59,21 +75,40 @@ class Parts:
         return {shard: places[shard] for shard in in_order(filter(None, places))}
 
     @cached_property
+    def served(self) -> dict[str, dict[str | None, Timings]]:
+        """For each of `KINDS`, its part of `Responses.served` in the system and in each shard."""
+        responses = self.responses
+        return {kind: self._of_kind(kind, responses.served, responses.accesses) for kind in KINDS}
+
+    @cached_property
     def writes(self) -> dict[str | None, Timings]:
         """The writes of the system and of each shard, among which the `doubtful` ones have failed."""
-        responses = self.responses
-        is_write = bytearray(each in (Access.WRITE, Access.UNKNOWN) for each in responses.accesses)
-        for place in responses.doubtful:
-            is_write[place] = True
-        found: dict[str | None, Timings] = {None: responses.proven.chosen(bytes(is_write))}
+        accesses = bytearray(self.responses.accesses)
+        for place in self.responses.doubtful:
+            accesses[place] = Access.WRITE
+        return self._of_kind("writes", self.responses.proven, bytes(accesses))
+
+    def writes_between(self, start: float, end: float, shard: str | None = None) -> Iterator[Write]:
+        """Yield the `writes` that were sent in a period. A shard without known keys has none."""
+        if (writes := self.writes.get(shard)) is None:
+            return
+        nodes, keys = self.responses.nodes, self.keys
+        for place in range(bisect_left(writes.calls, start), bisect_left(writes.calls, end)):
+            position, outcome = writes.positions[place], OUTCOMES[writes.outcomes[place]]
+            call, returned = writes.calls[place], writes.returns[place]
+            yield Write(call, returned, outcome, nodes[position], keys[position])
+
+    def _of_kind(self, kind: str, timings: Timings, accesses: bytes) -> dict[str | None, Timings]:
+        is_chosen = accesses.translate(bytes(code in KINDS[kind] for code in range(256)))
+        found: dict[str | None, Timings] = {None: timings.chosen(is_chosen)}
         for shard, places in self.shard_places.items():
-            reading = self.only_reading.get(shard, ())
-            writing = [place for place in places if is_write[place] and place not in reading]
-            found[shard] = responses.proven.at(writing)
+            reading = self._only_reading.get(shard, ())
+            chosen = [p for p in places if (kind == "reads" if p in reading else is_chosen[p])]
+            found[shard] = timings.at(chosen)
         return found
 
     @cached_property
-    def only_reading(self) -> dict[str | None, set[int]]:
+    def _only_reading(self) -> dict[str | None, set[int]]:
         """For each shard, the places of the transactions that write only to others."""
         found = defaultdict[str | None, set[int]](set)
         for place, shards in self._transactions.items():

@@ -11,33 +11,35 @@ lazy from gong.harness.timeline.load import Load
 lazy from gong.history.analysis import NS_PER_S, Timings, Wait
 
 
-def recoveries_of(
-    faults: Sequence[Fault],
-    waits: Sequence[Wait],
-    successes: Sequence[float],
-    *,
-    threshold_s: float,
-) -> list[float | None]:
-    """Return the seconds of the longest outage that overlaps each fault.
+class Recovery(NamedTuple):
+    """For how long some requests went unserved because of one fault."""
 
-    The result is 0 if there was no outage, and None if the outage had no end. All lists are in the
-    order of time.
-    """
-    # Responses that were sent before a fault may arrive a moment after its start.
-    slack = threshold_s * NS_PER_S
+    seconds: float | None
+    """It is 0 without an outage, and None if the outage had no end, or if the fault met no request."""
+    has_met: bool
+    """Whether the fault met a request."""
 
-    def recovery(fault: Fault) -> float | None:
-        longest = longest_within(waits, fault.start, max(fault.end, fault.in_place + slack))
-        if longest is None:
-            return 0.0
-        if not longest.has_ended:
-            return None
-        # An outage counts from the fault's start, unless something was served in between.
-        served_at_start = bisect_right(successes, fault.start + slack)
-        has_served = bisect_right(successes, longest.start) > served_at_start
-        return (longest.end - (longest.start if has_served else fault.start)) / NS_PER_S
 
-    return [*map(recovery, faults)]
+def recovery_of(
+    fault: Fault, waits: Sequence[Wait], timings: Timings, *, has_met: bool, threshold_s: float
+) -> Recovery:
+    """Return the longest outage that overlaps a fault. `has_met` is its entry in `requests_met`."""
+    longest = longest_within(waits, fault.start, _reach(fault, threshold_s))
+    if longest is None:
+        return Recovery(0.0 if has_met else None, has_met)
+    if not longest.has_ended:
+        return Recovery(None, has_met=True)
+    # An outage counts from the fault's start, unless something was served in between. Responses that
+    # were sent before a fault may arrive a moment after its start.
+    served_at_start = bisect_right(timings.ok_returns, fault.start + threshold_s * NS_PER_S)
+    has_served = bisect_right(timings.ok_returns, longest.start) > served_at_start
+    start = longest.start if has_served else fault.start
+    return Recovery((longest.end - start) / NS_PER_S, has_met=True)
+
+
+def _reach(fault: Fault, threshold_s: float) -> float:
+    """Return until when requests meet a fault. Even an instant one needs a moment to show."""
+    return max(fault.end, fault.in_place + threshold_s * NS_PER_S)
 
 
 def longest_within(waits: Sequence[Wait], start: float, end: float) -> Wait | None:
@@ -56,7 +58,7 @@ def requests_met(faults: Sequence[Fault], timings: Timings, *, threshold_s: floa
     if inf in ends:
         ends = [call if end == inf else end for call, end in zip(timings.calls, ends, strict=True)]
     found, latest, seen = {}, -inf, 0
-    untils = [max(each.end, each.in_place + threshold_s * NS_PER_S) for each in faults]
+    untils = [_reach(each, threshold_s) for each in faults]
     for until in sorted(untils):
         called = bisect_right(timings.calls, until)
         latest = found[until] = max(latest, max(ends[seen:called], default=-inf))

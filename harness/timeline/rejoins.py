@@ -4,18 +4,16 @@ A restarted node may be healthy long before it votes. If followers served writes
 fault, such a node has rejoined only once it has served one again.
 """
 
-from bisect import bisect_left
 from collections.abc import Iterator
 from functools import cached_property
 from math import inf
 
 lazy from gong.harness.timeline.bands import node_number
-lazy from gong.harness.timeline.faults import Fault, LeaderLoss
+lazy from gong.harness.timeline.faults import Fault, LeaderLoss, cluster_size
 lazy from gong.harness.timeline.parts import Parts
 lazy from gong.harness.timeline.timeline import Timeline
 lazy from gong.history import Outcome
 lazy from gong.history.analysis import NS_PER_S, UNAVAILABLE_S
-lazy from gong.history.columns import OUTCOMES
 
 
 class Rejoins:
@@ -42,18 +40,16 @@ class Rejoins:
 
         That shows nothing if followers had failed their writes before the first fault too.
         """
-        writes, nodes = self._parts.writes[None], self._parts.responses.nodes
         later = (each.start for each in self._timeline.faults if each.start > fault.end)
-        first, last = (bisect_left(writes.calls, time) for time in (fault.end, next(later, inf)))
         outcomes = {
-            OUTCOMES[writes.outcomes[place]]
-            for place in range(first, last)
-            if node_number(str(nodes[writes.positions[place]])) in fault.node_numbers
+            each.outcome
+            for each in self._parts.writes_between(fault.end, next(later, inf))
+            if node_number(str(each.node)) in fault.node_numbers
         }
         return outcomes == {Outcome.UNKNOWN} and bool(self._first_serving)
 
     def absent_at(self, fault: Fault, loss: LeaderLoss) -> list[str]:
-        """Return the other nodes that had restarted shortly before a fault, and still refused writes."""
+        """Return the restarted nodes that still refused writes at a fault, if a majority needed them."""
         since = fault.start - loss.rejoin_max_s * NS_PER_S
         restarts = {
             node: each.end
@@ -62,7 +58,9 @@ class Rejoins:
             for node in each.nodes
             if not loss.includes(node) and node_number(node) in self._serving
         }
-        return [node for node, end in restarts.items() if self._refuses(node, end, fault.start)]
+        absent = [node for node, end in restarts.items() if self._refuses(node, end, fault.start)]
+        lacks_majority = 2 * len({*absent, *fault.nodes}) >= cluster_size(self._timeline.history)
+        return absent if lacks_majority else []
 
     def _refuses(self, node: str, start: float, end: float) -> bool:
         """Return whether the node served none of the writes that it got, although others did."""
@@ -94,8 +92,7 @@ class Rejoins:
 
     def _writes(self, start: float, end: float) -> Iterator[tuple[str, float, float]]:
         """Yield the node and the call of each write, and when it succeeded or else infinity."""
-        writes, nodes = self._parts.writes[None], self._parts.responses.nodes
-        for place in range(bisect_left(writes.calls, start), bisect_left(writes.calls, end)):
-            if (node := nodes[writes.positions[place]]) is not None:
-                served = inf if writes.outcomes[place] else writes.returns[place]  # OK has index 0
-                yield node_number(str(node)), writes.calls[place], served
+        for each in self._parts.writes_between(start, end):
+            if each.node is not None:
+                served = each.end if each.outcome is Outcome.OK else inf
+                yield node_number(str(each.node)), each.call, served

@@ -3,10 +3,9 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-lazy from gong.harness.timeline.bands import Leader
 lazy from gong.harness.timeline.figures import Figures
+lazy from gong.harness.timeline.load import rounded_s
 lazy from gong.harness.timeline.shards import in_order
-lazy from gong.history.analysis import NS_PER_S
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,16 +33,10 @@ class ShardSummary:
 
 def shard_summaries(figures: Figures) -> dict[str, ShardSummary]:
     """Return a summary of each shard, or nothing if the history does not have several."""
-    leaders: dict[str, list[Leader]] = {}
-    for leader in figures.timeline.leaders:
-        if leader.time < figures.load.start:
-            leaders[leader.shard] = []  # the changes during the start of the cluster do not count
-        leaders.setdefault(leader.shard, []).append(leader)
-    if len(leaders) < 2:
-        leaders.clear()
+    leaders = figures.leaders if len(figures.leaders) > 1 else {}
     return {
         shard: ShardSummary(
-            leaders=_without_repeats([each.name for each in leaders.get(shard, ())]),
+            leaders=leaders.get(shard, []),
             recoveries=[*_recoveries(figures, shard)],
             longest_unavailable_s={
                 kind: round(each.outages.longest_s, 3)
@@ -54,24 +47,17 @@ def shard_summaries(figures: Figures) -> dict[str, ShardSummary]:
     }
 
 
-def _without_repeats(names: Sequence[str]) -> list[str]:
-    return [name for place, name in enumerate(names) if not place or name != names[place - 1]]
-
-
 def _recoveries(figures: Figures, shard: str) -> Iterator[ShardRecovery]:
     kinds = figures.by_shard.get(shard, {})
     on_leader = {each.number for each in figures.service.failovers if each.shard == shard}
     for number, fault in enumerate(figures.timeline.faults):
-        times = {
-            kind: each.recoveries_s[number]
-            for kind, each in kinds.items()
-            if each.met_requests[number]
-        }
+        found = {kind: each.recoveries[number] for kind, each in kinds.items()}
+        times = {kind: each.seconds for kind, each in found.items() if each.has_met}
         # A shorter time is the rest of an outage that an earlier fault began.
         has_outage = any(s is None or s > figures.threshold_s for s in times.values())
         if has_outage or (times and number in on_leader):
             yield ShardRecovery(
                 fault=fault.name,
-                start_s=round((fault.start - figures.load.start) / NS_PER_S, 3),
+                start_s=rounded_s(fault.start - figures.timeline.origin),
                 recovery_s={kind: s and round(s, 3) for kind, s in times.items()},
             )

@@ -46,11 +46,20 @@ class Timeline:
         return self.annotations.leaders
 
     @cached_property
+    def is_of_run(self) -> bool:
+        """Whether gong itself has sent the requests, in a run or in a pytest fixture."""
+        history = self.history
+        return "nemesis" in history.header or any(e.f == LOAD_ENDS for e in history.annotations)
+
+    @cached_property
     def unpaired(self) -> list[Mark]:
         """The events that are part of no fault. Those of a run are gong's own notes, and left out."""
-        marks = self.annotations.marks
-        is_run = "nemesis" in self.history.header or any(mark.f == LOAD_ENDS for mark in marks)
-        return [] if is_run else marks
+        return [] if self.is_of_run else self.annotations.marks
+
+    @property
+    def origin(self) -> float:
+        """The time from which the starts of faults count. There must be a request or a fault."""
+        return self.timings.calls[0] if self.timings.calls else self.faults[0].start
 
     @cached_property
     def names(self) -> list[str]:
@@ -77,11 +86,10 @@ class Timeline:
         """What each fault has covered."""
         if not self.faults:
             return []
-        origin = self.timings.calls[0] if self.timings.calls else self.faults[0].start
         reads = self.successes({Access.READ})
         faults, leaders, writes = self.faults, self.leaders, self._writes
         return coverage_of(
-            faults, leaders, self.successors, reads=reads, writes=writes, origin=origin
+            faults, leaders, self.successors, reads=reads, writes=writes, origin=self.origin
         )
 
     @cached_property

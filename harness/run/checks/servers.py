@@ -134,8 +134,7 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
             threshold_s=service.threshold_s,
             is_predicted=predictions.is_predicted,
         )
-    overlong = (each for each in service.overlong(limit_s) if each.is_confirmed)
-    if excesses := excesses_of(service, failovers, overlong, limit_s):
+    if excesses := excesses_of(service, failovers, service.overlong(limit_s), limit_s):
         yield from _unavailable(excesses, run, limit_s)
         return
     doubts = [service.without_success(limit_s), *unconfirmed_delays(failovers, limit_s)]

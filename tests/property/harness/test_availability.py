@@ -10,7 +10,7 @@ import pytest
 
 import gong
 from gong.findings import Level
-from gong.harness.run.checks import recovery, servers
+from gong.harness.run.checks import recovery
 from gong.harness.run.checks.refusals import Predictions
 from gong.harness.run.phases.replica_recovery import ReplicaRecovery
 from gong.harness.run.phases.retries import Retries
@@ -197,8 +197,8 @@ def test_a_key_that_is_refused_leaves_a_run_undecided_without_a_model(tmp_path):
 # Each claim has the rules without which it must fail: a function, a piece of it, and its replacement.
 RULES = {
     an_outage_exceeds_a_clearly_shorter_limit_only: [
-        (Service, "_sets", ", *self.by_shard.items())", ",)"),
-        (servers, "check_outages", "if each.is_confirmed", "if each.kind is None"),
+        (Service, "_sets", ", *self._parts.shard_places)", ",)"),
+        (Service, "_sets", "in self._periods_of(shard).items()", "in ()"),
     ],
     timeouts_that_outlast_an_outage_do_not_hide_it: [
         (OutageSearch, "_first_unexplained", "len(down) > self._down_max or ", ""),
@@ -251,14 +251,14 @@ RULES = {
         (suspects._Search, "periods", "unserved, under_faults_s", "unserved, inf"),
     ],
     conflicts_are_no_successful_writes: [
-        (Parts, "writes", "is_write[place] = True", "pass"),
+        (Parts, "writes", "accesses[place] = Access.WRITE", "pass"),
     ],
     conflicts_are_no_successful_reads: [
         (Responses, "accesses", "Access.NONE", "Access.READ"),
     ],
     each_shard_must_recover_and_make_progress: [
         (limits, "_aftermaths", "history.by_shard.items()", "()"),
-        (Parts, "writes", "self.shard_places.items()", "()"),
+        (Service, "stalls", "self._parts.writes.items()", "[(None, self._parts.writes[None])]"),
     ],
     a_predicted_refusal_fails_no_run: [
         (recovery, "_is_refused", "predictions is None", "True"),

@@ -124,6 +124,7 @@ class Naive:
 
     def recoveries(self, rows, wider):
         found, waits = [], self.waits(rows, wider)
+        waits = [(a, min(b, self.end), c and b <= self.end) for a, b, c in waits if a < self.end]
         for fault in self.faults:
             start, until = fault[0], max(fault[1], fault[0] + THRESHOLD)
             has_met = any(row.call <= until and (row.end or row.call) >= start for row in rows)
@@ -159,7 +160,10 @@ def windows(outages):
 
 
 def availability(kinds):
-    return {kind: (windows(each.outages), each.recoveries_s) for kind, each in kinds.items()}
+    return {
+        kind: (windows(each.outages), [r.seconds for r in each.recoveries])
+        for kind, each in kinds.items()
+    }
 
 
 def compare(figures, generated):
@@ -206,7 +210,7 @@ def test_the_figures_equal_a_naive_calculation(tmp_path):
             error.add_note(f"seed {seed}")
             raise
         for each in figures.by_kind.values():
-            seen.update(seconds and "ended" for seconds in each.recoveries_s)
+            seen.update(r.seconds and "ended" for r in each.recoveries)
     assert seen == {0, "ended", None}
 
 

@@ -86,7 +86,7 @@ def test_the_json_has_the_figures_of_the_history(gong, tmp_path, seed):
             total_s = found["shards"][shard]["unavailable_s"][kind]
             recoveries = [fault["shards"][shard][kind] for fault in found["faults"]]
             assert total_s == pytest.approx(each.outages.total_s, abs=0.001)
-            assert recoveries == pytest.approx(each.recoveries_s, abs=0.001)
+            assert recoveries == pytest.approx([r.seconds for r in each.recoveries], abs=0.001)
     assert len(found["shards"]) == 2
 
 

@@ -25,6 +25,10 @@ def figures_of(run, **limits):
     return Figures(Timeline(load(run.history)), **limits)
 
 
+def recoveries_s(availability):
+    return [each.seconds for each in availability.recoveries]
+
+
 def serve(run, seconds, *, writes=True):
     for _ in range(seconds * 10):
         run.get(1)
@@ -49,9 +53,9 @@ def test_failing_writes_are_an_outage_although_reads_succeed(run):
     serve(run, 2, writes=False)
     figures = figures_of(run)
     reads, writes = figures.by_kind.values()
-    assert (figures.outages.total_s, reads.outages.total_s, reads.recoveries_s) == (0, 0, [0] * 3)
+    assert (figures.outages.total_s, reads.outages.total_s, recoveries_s(reads)) == (0, 0, [0] * 3)
     assert writes.outages.longest_s == pytest.approx(10, abs=0.01)
-    assert writes.recoveries_s == [0, pytest.approx(10, abs=0.01), None]
+    assert recoveries_s(writes) == [0, pytest.approx(10, abs=0.01), None]
 
 
 def test_an_outage_shows_at_each_fault_that_is_in_place(run):
@@ -61,7 +65,7 @@ def test_an_outage_shows_at_each_fault_that_is_in_place(run):
     run.mark("kill", node="n1", starts=2)
     serve(run, 2, writes=False)
     serve(run, 1)
-    assert figures_of(run).by_kind["writes"].recoveries_s == pytest.approx([2, 2], abs=0.01)
+    assert recoveries_s(figures_of(run).by_kind["writes"]) == pytest.approx([2, 2], abs=0.01)
 
 
 @pytest.mark.parametrize("outages_s", [(1, 4), (4, 1)])
@@ -76,7 +80,7 @@ def test_a_fault_shows_the_longest_outage_that_overlaps_it(run, outages_s, serve
     serve(run, afterwards_s)
     run.mark("heal", ends=1)
     serve(run, 1)
-    assert figures_of(run).by_kind["writes"].recoveries_s == [pytest.approx(4, abs=0.01)]
+    assert recoveries_s(figures_of(run).by_kind["writes"]) == [pytest.approx(4, abs=0.01)]
 
 
 def test_an_outage_that_the_restart_begins_is_not_the_recovery_from_the_kill(run):
@@ -85,7 +89,7 @@ def test_an_outage_that_the_restart_begins_is_not_the_recovery_from_the_kill(run
     run.mark("restart", ends=1)
     serve(run, 1, writes=False)
     serve(run, 1)
-    assert figures_of(run).by_kind["writes"].recoveries_s == [0]
+    assert recoveries_s(figures_of(run).by_kind["writes"]) == [0]
 
 
 def test_a_recovery_includes_the_time_before_a_rare_request(run):
@@ -94,7 +98,7 @@ def test_a_recovery_includes_the_time_before_a_rare_request(run):
     run.wait(2)
     serve(run, 1, writes=False)
     serve(run, 1)
-    assert figures_of(run).by_kind["writes"].recoveries_s == [pytest.approx(3, abs=0.01)]
+    assert recoveries_s(figures_of(run).by_kind["writes"]) == [pytest.approx(3, abs=0.01)]
 
 
 @pytest.mark.parametrize(("mark", "limit_s"), [("load-ends", None), ("heal", 2)])

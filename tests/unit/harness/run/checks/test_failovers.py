@@ -94,7 +94,8 @@ def test_a_run_and_its_statistics_agree_on_a_limit(run, has_shard_of, limit_s, o
     truth = RoutedTruth(replicas=TWO, election_s=3, has_shard_of=has_shard_of, has_served_by=True)
     result = run(truth, "pause-leader", max_unavailable_s=limit_s)
     assert (result.outcome, stats(result, limit_s), warnings(result)) == (outcome, outcome, [])
-    assert (f"{result.failovers[0].seconds:.2f} s" in str(result.reason)) == (outcome == "failed")
+    longest_s = max(max(each.seconds, each.first_read_s or 0) for each in result.failovers)
+    assert (f"{longest_s:.2f} s" in str(result.reason)) == (outcome == "failed")
 
 
 def test_a_new_leader_that_serves_only_after_the_healing_is_no_failover(run):
