@@ -7,6 +7,10 @@ class StartError(Exception):
     """A server process did not start. The message names it and quotes its log."""
 
 
+class UnfitWorkload(StartError):
+    """The nodes were not started, because their client lacks a method that the workload needs."""
+
+
 class NeverHealthy(StartError):
     """A server kept running, but did not become healthy in time."""
 

@@ -135,6 +135,11 @@ def compared_strings(function: object, attribute: str) -> Iterator[tuple[str, st
                             yield value.value, place
 
 
+def assigned_globals(file: str) -> set[str]:
+    """Return the global variables that the functions of a file may create."""
+    return {name for node in _nodes_of(file) if isinstance(node, ast.Global) for name in node.names}
+
+
 def _nodes_of(file: str) -> list[ast.AST]:
     try:
         return list(ast.walk(ast.parse(Path(file).read_bytes())))

@@ -436,7 +436,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
         return any(each.kind == Kind.UNFIT_WORKLOAD for each in self.findings)
 
     def require_fit_workload(self) -> None:
-        """Raise InputError if the run is unfit. Only a running cluster has a client to look at."""
+        """Raise InputError if the run is unfit. In general, only a run sees the client."""
         if self.is_unfit:
             raise InputError(f"--workload: {self.reason}")
 

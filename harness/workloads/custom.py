@@ -47,6 +47,18 @@ def fitted(workload: Workload | str, methods: Collection[str], *, keys: int | No
     )
 
 
+def lacking_method(request: Request, methods: Collection[str], file: str) -> str | None:
+    """Describe a request from a user's file if the client has no method for it."""
+    if request.f == LOG or str(request.method or request.f) in methods:
+        return None
+    return _refused(request, file, f"the client has only the methods {', '.join(sorted(methods))}")
+
+
+def _refused(request: Request, file: str, problem: str) -> str:
+    place = place_of_string(request.f, file) or Path(file).name
+    return f"the load requested {request.f!r} ({place}), but {problem}"
+
+
 @dataclass(frozen=True, slots=True)
 class CustomLoad(Around):
     """A user's load, whose requests are numbered and validated."""
@@ -69,9 +81,10 @@ class CustomLoad(Around):
             case NotYet():
                 return self.waiting(step)
             case (Request() as request, Load() as after):
+                if problem := lacking_method(request, self.methods, self.file):
+                    raise Mistake(problem)
                 if request.f != LOG and (problem := self._problem(request, context)):
-                    place = place_of_string(request.f, self.file) or Path(self.file).name
-                    raise Mistake(f"the load requested {request.f!r} ({place}), but {problem}")
+                    raise Mistake(_refused(request, self.file, problem))
                 if request.method is None and request.f not in self.updates:
                     request = replace(request, method=request.f)
                 return request, replace(self, load=after, number=self.number + 1)
@@ -86,8 +99,6 @@ class CustomLoad(Around):
             return Around.update(self, answered, context)
 
     def _problem(self, request: Request, context: Context) -> str | None:
-        if str(request.method or request.f) not in self.methods:
-            return f"the client has only the methods {', '.join(sorted(self.methods))}"
         if request.client not in context.free or request.at is None:
             return "did not give it a free client and a time; use `filled_in`"
         try:

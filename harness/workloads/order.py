@@ -72,6 +72,11 @@ def all_ok(*requests: Request) -> Load:
     return _AllOk(requests)
 
 
+def requests_of(load: object) -> tuple[Request, ...]:
+    """Return the requests of a new `all_ok`. Those of other loads are not known in advance."""
+    return load.requests if isinstance(load, _AllOk) else ()
+
+
 def flip_flop(first: Source, second: Source) -> Load:
     """Alternate between the requests of two loads until one of them ends."""
     return _FlipFlop(load_of(first), load_of(second))

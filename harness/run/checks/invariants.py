@@ -334,7 +334,9 @@ def _call(
     def call() -> None:
         try:
             with user_code(f"the invariant {name}"):
-                findings.set_result([_parsed(each, name) for each in _findings(invariant, history)])
+                findings.set_result(
+                    [_parsed(each, name) for each in findings_of(invariant, history)]
+                )
         except BaseException as error:
             if not findings.done():
                 findings.set_exception(error)
@@ -356,7 +358,8 @@ def _call(
             ctypes.pythonapi.PyThreadState_SetAsyncExc(ident, ctypes.py_object(SystemExit))
 
 
-def _findings(invariant: Invariant, history: History) -> Iterator[object]:
+def findings_of(invariant: Invariant, history: History) -> Iterator[object]:
+    """Call an invariant, and yield what it reports in any of the allowed ways."""
     try:
         match invariant(history):
             case None | True:

@@ -24,7 +24,7 @@ from gong.harness.adapters.embedded_host import source_of
 from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.cluster.clients import READS
 from gong.harness.cluster.interface import DEFECTS
-from gong.harness.errors import Mistake, NeverHealthy, UserCodeError
+from gong.harness.errors import Mistake, NeverHealthy, UnfitWorkload, UserCodeError
 from gong.harness.run.checks.invariants import check_invariants
 from gong.harness.run.observations import ClientOutline
 from gong.harness.user_code import compared_strings, syntax_at, syntax_of
@@ -102,6 +102,8 @@ def kind_of_problem(error: BaseException) -> Kind:
     """Return the kind of finding for an error that has ended a run."""
     if isinstance(error, Mistake) or isinstance(error.__cause__, DEFECTS):
         return Kind.MISTAKE
+    if isinstance(error, UnfitWorkload):
+        return Kind.UNFIT_WORKLOAD
     return Kind.NEVER_HEALTHY if isinstance(error, NeverHealthy) else Kind.CUT_SHORT
 
 

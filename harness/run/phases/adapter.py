@@ -18,7 +18,7 @@ from gong.harness.run.phases.adapter_healing import (
     wait_healthy,
     wait_until_quiet,
 )
-from gong.harness.run.phases.adapter_load import load_for, loading_with, run_load
+from gong.harness.run.phases.adapter_load import load_for, loading_with, rehearsals_of, run_load
 from gong.harness.run.phases.adapter_probes import (
     Probers,
     all_nodes_from,
@@ -31,9 +31,11 @@ from gong.harness.run.phases.adapter_start import (
     Unfit,
     fit_workload,
     read_initially,
+    refuse_unfit_workload,
     start_nodes,
     try_values,
 )
+from gong.harness.run.phases.client_methods import returned_classes
 from gong.harness.run.phases.cluster_run import ClusterRun
 from gong.harness.run.phases.final_reader import FinalReader
 from gong.harness.run.phases.leaders import keys_by_node
@@ -85,6 +87,7 @@ class AdapterRun(ClusterRun):
 
     async def start(self) -> None:
         """Start all nodes; raises StartError."""
+        refuse_unfit_workload(self._context, lambda: returned_classes(self.cluster.system))
         try:
             await start_nodes(self.cluster, self._context.progress)
         finally:
@@ -157,7 +160,13 @@ class AdapterRun(ClusterRun):
             service=self._service,
             sole_writer=self.cluster.sole_writer,
             client_type=type(self.client),
-            bugs=Bugs(self.cluster, self._topology, self._started.client, self._reads),
+            bugs=Bugs(
+                self.cluster,
+                self._topology,
+                self._started.client,
+                self._reads,
+                rehearsals_of(self.workload, self._context, self.control),
+            ),
             stop=self.control.stop,
         )
         # A load that is cancelled returns nothing.

@@ -1,4 +1,4 @@
-"""Notice a bug in the adapter during the load. The run can then no longer pass, so it ends."""
+"""Notice a bug in the adapter or the workload during the load. The run can then no longer pass, so it ends."""
 
 from collections.abc import Iterable
 
@@ -6,6 +6,7 @@ from gong.harness.cluster.clients import Client
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.run.checks.mistakes import missing_return
 from gong.harness.run.observations import ClientOutline
+from gong.harness.run.phases.rehearsal import Rehearsals
 from gong.harness.run.topology import Topology
 from gong.history import Ok, Response
 
@@ -19,10 +20,12 @@ class Bugs:
         topology: Topology,
         outline: ClientOutline,
         reads: Iterable[str],
+        rehearsals: Rehearsals | None,
     ) -> None:
         """`reads` are the operations that must return a result."""
         self._cluster, self._owner, self._outline = cluster, topology.terms.client, outline
         self._unanswered = set(reads)
+        self._rehearsals = rehearsals
 
     def after(self, client: Client, f: str, response: Response) -> str | None:
         """Describe the first bug, if there is one once this response has arrived."""
@@ -30,5 +33,6 @@ class Bugs:
             self._unanswered.remove(f)
             if response.value is None and (problem := missing_return(f, self._outline)):
                 client.defects.append(problem)
-        defects = client.defects or self._cluster.defects
-        return f"the {self._owner} has a bug: {defects[0]}" if defects else None
+        if defects := client.defects or self._cluster.defects:
+            return f"the {self._owner} has a bug: {defects[0]}"
+        return self._rehearsals.after_response() if self._rehearsals else None

@@ -13,10 +13,12 @@ from gong.harness.run.observations import Loaded
 from gong.harness.run.phases.control import LoadControl
 from gong.harness.run.phases.load import play_load, with_write_once_keys, write_load_log
 from gong.harness.run.phases.maintenance import maintaining
+from gong.harness.run.phases.rehearsal import Rehearsals
 from gong.harness.run.phases.responses import Responses
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.workloads import Load, Worker, Workload
+from gong.harness.workloads.custom import CustomLoad
 from gong.harness.workloads.key_turnover import with_turnover
 from gong.harness.workloads.per_client import seeded, with_standbys
 from gong.harness.workloads.transactions import TransactionsLoad
@@ -48,6 +50,15 @@ def load_for(
             accesses=workload.accesses,
         )
     return load
+
+
+def rehearsals_of(fitted: Workload, context: RunContext, control: LoadControl) -> Rehearsals | None:
+    """Return what looks for bugs in a user's workload. A pytest test ends its loads itself."""
+    own, options = context.test.own_workload, context.options
+    if own is None or options.test == PYTEST or options.full_length:
+        return None
+    assert isinstance(fitted.load, CustomLoad)
+    return Rehearsals(own, fitted.load.methods, context.history, lambda: control.keys)
 
 
 @asynccontextmanager

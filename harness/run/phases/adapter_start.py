@@ -1,6 +1,6 @@
 """Start an adapter's nodes, fit the workload to its client, and try that client before the load."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
@@ -13,9 +13,11 @@ from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.terms import terms_of
+from gong.harness.errors import UnfitWorkload
 from gong.harness.run.checks.mistakes import outline_of
 from gong.harness.run.observations import Progress, Started
 from gong.harness.run.phases.adapter_clients import UNUSED_PROCESS, Clients
+from gong.harness.run.phases.client_methods import ClientClasses
 from gong.harness.run.phases.load import write_once_keys
 from gong.harness.run.phases.value_probe import is_absent, longest_value
 from gong.harness.run.system_under_test import RunContext
@@ -23,6 +25,7 @@ from gong.harness.run.topology import HEAL_TIMEOUT_S, Topology
 from gong.harness.streams import stream
 from gong.harness.user_code import with_place
 from gong.harness.workloads import Request, Workload, WorkloadError, play
+from gong.harness.workloads.catalogue import WORKLOADS
 from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.effects import record_initial
 from gong.harness.workloads.write_once import VALUE_BYTES, WRITE_ONCE_WORKLOADS
@@ -30,6 +33,25 @@ from gong.history import Event, Ok, Recorder, Response
 
 _FIRST_REPLY_S: Final = 15.0
 """A cluster that is healthy may still have to elect its first leader."""
+
+
+def refuse_unfit_workload(context: RunContext, find: Callable[[], ClientClasses | None]) -> None:
+    """Raise UnfitWorkload if no client can have the methods that a built-in workload needs."""
+    options = context.options
+    if context.test.own_workload or options.workload not in WORKLOADS or not (classes := find()):
+        return
+
+    def problem_with(methods: Collection[str]) -> str | None:
+        try:
+            fitted(options.workload, methods, keys=options.keys)
+        except WorkloadError as error:
+            return str(error)
+        return None
+
+    if problem := problem_with(classes.methods):
+        possible = classes.possible_methods()
+        if possible is not None and problem_with(possible):
+            raise UnfitWorkload(problem)
 
 
 async def start_nodes(cluster: SystemCluster, progress: Progress) -> None:

@@ -189,11 +189,31 @@ def test_a_bug_in_the_adapter_ends_the_load_at_once(old, new, message):
 
 
 @pytest.mark.slow
-def test_a_workload_that_the_client_lacks_is_an_error_in_the_arguments():
-    Path("tickets.py").write_text(KV)
-    words = "--workload: workload set needs a client with"
+@pytest.mark.parametrize(
+    ("old", "new", "reason"),
+    [
+        ("operation.output < 1", "operation.outptu < 1", "the invariant positive raised Attr"),
+        ("action.output in", "action.outptu in", "the model tickets raised AttributeError"),
+        ("model=", "final=gong.Request('totl'), model=", "the load requested 'totl'"),
+    ],
+)
+def test_a_typo_in_a_part_that_runs_last_ends_the_load_at_once(old, new, reason):
+    Path("tickets.py").write_text(SOURCE.replace(old, new).replace("take, 20", "take, 5000"))
+    result = gong.run(loaded()).result
+    assert result["reason"].startswith(reason)
+    assert result["findings"][0]["kind"] == "mistake in the test"
+    assert result["operations"] < 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("made", "starts"), [("Client()", False), ("[Client()][0]", True)])
+def test_a_workload_that_the_client_lacks_is_an_error_in_the_arguments(made, starts):
+    health = "\n    def is_healthy(self, node): return open('started', 'w').close() or True"
+    Path("tickets.py").write_text(KV.replace("Client()", made + health))
+    words = "--workload: workload set needs a client with add; this one has get, put"
     with pytest.raises(InputError, match=words):
         gong.run(loaded(), workload="set")
+    assert Path("started").exists() == starts
     with pytest.raises(InputError, match=words):
         run("tickets.py", "--workload", "set")
 
