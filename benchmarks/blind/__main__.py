@@ -1,6 +1,6 @@
 """Print how many bugs of a blind set a gong finds, without naming any.
 
-    python -m benchmarks.blind --gong PATH [--set second] --seed N --cpu 180 --results FILE
+    python -m benchmarks.blind --gong PATH [--set NAME] --seed N --cpu 180 --results FILE
 
 Each search that has ended is kept in the results file, so the same command continues an interrupted
 measurement. The tests and the runs are in the directory of that name without its suffix.
@@ -12,6 +12,7 @@ import argparse
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -110,8 +111,8 @@ def _search(results: Results, name: str, folder: Path) -> Search:
     return Search(outcome, max(seen_s, children_cpu_s() - before_s), summary.read_text())
 
 
-def _measure(results: Results, file: Path) -> None:
-    """Perform the missing searches, and store the results after each. Raises RuntimeError."""
+def _measure(results: Results, names: Iterable[str], file: Path) -> None:
+    """Perform those searches that are missing, and store each result. Raises RuntimeError."""
     if file.exists():
         old = msgspec.json.decode(file.read_bytes(), type=Results)
         if msgspec.structs.replace(old, searches={}) != results:
@@ -119,7 +120,7 @@ def _measure(results: Results, file: Path) -> None:
                 f"{file} is for another gong, set, seed or budget; pass another file"
             )
         results.searches = old.searches
-    for name in results.searched:
+    for name in names:
         if name not in results.searches:
             results.searches[name] = _search(results, name, file.with_suffix(""))
             partial = file.with_suffix(".part")
@@ -136,6 +137,7 @@ def main() -> int:
     parser.add_argument("--cpu", type=float, default=180, help="CPU seconds for each search")
     parser.add_argument("--results", type=Path, required=True, help="a file that ends in .json")
     parser.add_argument("--details", action="store_true", help="also print each bug's outcome")
+    parser.add_argument("--only-bugs", action="store_true", help="leave out the correct servers")
     options = parser.parse_args()
     if not (gong := shutil.which(options.gong)):
         parser.error(f"--gong: {options.gong} is not a program")
@@ -144,8 +146,9 @@ def main() -> int:
     if options.results.suffix != ".json":
         parser.error("--results must end in .json")
     results = Results(str(Path(gong).absolute()), options.seed, options.cpu, options.set)
+    names = results.bugs if options.only_bugs else results.searched
     try:
-        _measure(results, options.results.absolute())
+        _measure(results, names, options.results.absolute())
     except RuntimeError as why:
         print(f"The measurement is incomplete: {why}", file=sys.stderr)
         return 2

@@ -19,7 +19,7 @@ _POLL_S = 0.02
 _LEADER = r"became leader .*"
 
 
-async def _wait_logged(cluster: ClusterControl, pattern: str, *nodes: int, within_s: float) -> int:
+async def wait_logged(cluster: ClusterControl, pattern: str, *nodes: int, within_s: float) -> int:
     """Return the first of the nodes to log a new match, or 0 if none does in time."""
     before = {node: cluster.node(node).last_logged(pattern) for node in nodes}
     with trio.move_on_after(within_s):
@@ -40,7 +40,7 @@ async def _roles(cluster: ClusterControl) -> list[int]:
         await trio.sleep(0.1)
 
 
-async def _connect_only(cluster: ClusterControl, *nodes: int) -> None:
+async def connect_only(cluster: ClusterControl, *nodes: int) -> None:
     """Cut all links but those among these nodes."""
 
     def change(network: Network) -> None:
@@ -56,8 +56,8 @@ async def _connect_only(cluster: ClusterControl, *nodes: int) -> None:
 async def _elect(cluster: ClusterControl, node: int, voter: int) -> None:
     """Return as soon as a node has won the vote of another, whose log must be behind its own."""
     cluster.network.break_connections(node, voter)  # this loses what a cut has held back
-    await _connect_only(cluster, node, voter)
-    await _wait_logged(cluster, _LEADER, node, within_s=6)
+    await connect_only(cluster, node, voter)
+    await wait_logged(cluster, _LEADER, node, within_s=6)
 
 
 async def _lead_with(cluster: ClusterControl, node: int) -> None:
@@ -67,7 +67,7 @@ async def _lead_with(cluster: ClusterControl, node: int) -> None:
     leader, *followers = await _roles(cluster)
     if node != leader:
         followers.remove(node)
-        await _connect_only(cluster, leader, node)
+        await connect_only(cluster, leader, node)
         await trio.sleep(0.3)
         await _elect(cluster, node, followers[0])
     await cluster.set_links(None)
@@ -75,7 +75,7 @@ async def _lead_with(cluster: ClusterControl, node: int) -> None:
 
 
 @asynccontextmanager
-async def _without_requests(cluster: ClusterControl) -> AsyncIterator[None]:
+async def without_requests(cluster: ClusterControl) -> AsyncIterator[None]:
     async with trio.open_nursery() as holding:
         holding.start_soon(cluster.hold_clients, 60)
         await trio.sleep(0.2)
@@ -93,7 +93,7 @@ class ReturnOfLeader(_Script):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         leader, *followers = await _roles(cluster)
-        await _connect_only(cluster, *followers)
+        await connect_only(cluster, *followers)
         await trio.sleep(2)
         await _lead_with(cluster, leader)
 
@@ -103,10 +103,10 @@ class ProbeBelowSnapshot(_Script):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         first, second, third = await _roles(cluster)
-        await _wait_logged(cluster, r"took a snapshot .*", first, within_s=7)
+        await wait_logged(cluster, r"took a snapshot .*", first, within_s=7)
         await cluster.isolate(third)
         await trio.sleep(0.3)
-        await _connect_only(cluster)
+        await connect_only(cluster)
         await cluster.kill(second)  # a restart puts off its own snapshot
         await cluster.start(second)
         await _elect(cluster, second, third)
@@ -115,10 +115,10 @@ class ProbeBelowSnapshot(_Script):
         await cluster.kill(second)
         await cluster.start(second)
         await _elect(cluster, second, first)
-        await _wait_logged(cluster, r"discarding .*", first, within_s=1)
+        await wait_logged(cluster, r"discarding .*", first, within_s=1)
         await cluster.kill(second)
         await cluster.start(third)
-        await _connect_only(cluster, first, third)
+        await connect_only(cluster, first, third)
         await trio.sleep(4)
 
 
@@ -127,16 +127,16 @@ class FigureEight(_Script):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         first, *followers = await _roles(cluster)
-        await _connect_only(cluster, *followers)
-        if not (second := await _wait_logged(cluster, _LEADER, *followers, within_s=5)):
+        await connect_only(cluster, *followers)
+        if not (second := await wait_logged(cluster, _LEADER, *followers, within_s=5)):
             return
         followers.remove(second)
-        await _connect_only(cluster)
+        await connect_only(cluster)
         await trio.sleep(0.3)
-        async with _without_requests(cluster):
+        async with without_requests(cluster):
             await _elect(cluster, first, followers[0])
             await trio.sleep(0.3)
-            await _connect_only(cluster)
+            await connect_only(cluster)
         await _elect(cluster, second, followers[0])
         await trio.sleep(1)
         await _lead_with(cluster, first)
@@ -150,7 +150,7 @@ class LeadAfterSnapshot(_Script):
         leader, follower, _ = await _roles(cluster)
         await cluster.kill(follower)
         await trio.sleep(1)
-        await _wait_logged(cluster, r"took a snapshot .*", leader, within_s=7)
+        await wait_logged(cluster, r"took a snapshot .*", leader, within_s=7)
         await cluster.start(follower)
         await _lead_with(cluster, follower)
 

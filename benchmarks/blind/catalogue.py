@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from benchmarks.blind.primary_backup import bugs as primary_backup
 from benchmarks.blind.viewstamped import bugs as viewstamped
 
 _HERE: Final = Path(__file__).resolve().parent
@@ -26,7 +27,11 @@ BUGS: Final = {
     "append-after-tear": "paxos",
 }
 """The server of each bug of the first set."""
-SETS: Final = {"first": BUGS, "second": dict.fromkeys(viewstamped.FAULTS, "viewstamped")}
+SETS: Final = {
+    "first": BUGS,
+    "second": dict.fromkeys(viewstamped.FAULTS, "viewstamped"),
+    "third": dict.fromkeys(primary_backup.FAULTS, "primary_backup"),
+}
 """The server of each bug, for each set that is scored separately."""
 SERVERS: Final = {
     "raft": ["--put", "PUT /kv/{key} {value}", "--get", "GET /kv/{key}"],

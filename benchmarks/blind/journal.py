@@ -1,4 +1,4 @@
-"""The files of both servers: an append-only journal of JSON records, and atomic replacement."""
+"""The files of the servers: an append-only journal of JSON records, and atomic replacement."""
 
 # Importing pathlib would slow down every restart.
 # ruff: noqa: PTH104, PTH123

@@ -1,6 +1,6 @@
 """Show that an aimed fault fails with each bug of a blind set, and passes without it.
 
-    python -m benchmarks.blind.reach [--set second] [BUG…]
+    python -m benchmarks.blind.reach [--set NAME] [BUG…]
 
 The exit status is 1 if that does not hold for some bug.
 """
@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.blind.catalogue import BUGS, OUTCOMES, SETS, environment, first_test
+from benchmarks.blind.primary_backup import bugs as primary_backup
 from benchmarks.blind.viewstamped import bugs as viewstamped
 
 GONG: Final = Path(sys.executable).with_name("gong")
@@ -30,6 +31,7 @@ FAULTS: Final = {
     "append-after-tear": "TearThenWitness",
 }
 """The class in `aimed.py` for each bug of the first set."""
+_BUGS_OF: Final = {"viewstamped": viewstamped, "primary_backup": primary_backup}
 _OPTIONS: Final = ("--virtual-time", "--rate=60", "--clients=30", "--keys=30", "--fault-interval=2")
 
 
@@ -42,9 +44,10 @@ def outcomes(
         fault = f"{Path(__file__).with_name('aimed.py')}:{FAULTS[bug]}"
         time_limit_s = time_limit_s or 30  # some faults must win a race between election timers
     else:
-        test = first_test(gong, "viewstamped", out)
-        fault = f"{test.with_name('aimed.py')}:{viewstamped.FAULTS[bug]}"
-        time_limit_s = time_limit_s or viewstamped.time_limit_s(bug)
+        server, bugs = next(item for item in _BUGS_OF.items() if bug in item[1].FAULTS)
+        test = first_test(gong, server, out)
+        fault = f"{test.with_name('aimed.py')}:{bugs.FAULTS[bug]}"
+        time_limit_s = time_limit_s or bugs.time_limit_s(bug)
     command = [str(gong), "run", str(test), f"--faults={fault}", f"--seed={seed}", *_OPTIONS]
     command += [f"--time-limit={time_limit_s}", f"--out={out / bug}"]
     found = []

@@ -1,4 +1,4 @@
-"""The event loop of both servers, with one thread.
+"""The event loop of the servers that have one thread.
 
 The arguments of a server are its number from 1, its address for clients, and the peer addresses of
 all nodes. It keeps its files in the current directory.

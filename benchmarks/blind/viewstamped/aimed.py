@@ -14,7 +14,7 @@ from gong.harness.faults import Ability, ClusterControl, Moment, Need, Step, Str
 Link = tuple[int, int]
 
 
-async def _succession(cluster: ClusterControl) -> tuple[int, int, int]:
+async def succession(cluster: ClusterControl) -> tuple[int, int, int]:
     """Return the primary, and those of the next two views."""
     while True:
         if len(leaders := await cluster.leaders()) == 1:
@@ -23,9 +23,7 @@ async def _succession(cluster: ClusterControl) -> tuple[int, int, int]:
         await trio.sleep(0.1)
 
 
-async def _cut(
-    cluster: ClusterControl, *links: Link, slow: dict[Link, float] | None = None
-) -> None:
+async def cut(cluster: ClusterControl, *links: Link, slow: dict[Link, float] | None = None) -> None:
     """Cut these directed links, give others a delay in seconds, and restore the rest."""
 
     def change(network: Network) -> None:
@@ -67,8 +65,8 @@ class ReturnWithLongLog(_Script):
     needs = (*_Script.needs, Ability.BREAK)
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, third = await _succession(cluster)
-        await _cut(cluster, (first, second), (first, third))
+        first, second, third = await succession(cluster)
+        await cut(cluster, (first, second), (first, third))
         await trio.sleep(0.5)
         await cluster.isolate(first)
         await _wait_leader(cluster, second)
@@ -91,13 +89,13 @@ class LateAcknowledgements(_Script):
     """Delays the responses to the primary more and more, and then cuts its requests."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, third = await _succession(cluster)
+        first, second, third = await succession(cluster)
         slow: dict[Link, float] = {}
         for delay_s in (0.8, 1.6, 2.4):
             slow = {(second, first): delay_s, (third, first): delay_s}
-            await _cut(cluster, slow=slow)
+            await cut(cluster, slow=slow)
             await trio.sleep(1)
-        await _cut(cluster, (first, second), (first, third), slow=slow)
+        await cut(cluster, (first, second), (first, third), slow=slow)
         await trio.sleep(2)
         cluster.send_reads(first, 20)
         await trio.sleep(0.5)
@@ -107,10 +105,10 @@ class LateSuspicion(_Script):
     """Delays a backup's suspicion until it has granted the primary a lease again."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, third = await _succession(cluster)
-        await _cut(cluster, (first, third), (third, second))
+        first, second, third = await succession(cluster)
+        await cut(cluster, (first, third), (third, second))
         await trio.sleep(1)
-        await _cut(cluster, (first, second), (second, first), (third, second))
+        await cut(cluster, (first, second), (second, first), (third, second))
         await trio.sleep(1)
         await cluster.isolate(first)
         await trio.sleep(0.35)
@@ -122,7 +120,7 @@ class BriefIsolation(_Script):
     """Isolates the primary until it has been replaced, but not until its clients give up."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, _ = await _succession(cluster)
+        first, second, _ = await succession(cluster)
         await cluster.isolate(first)
         await _wait_leader(cluster, second)
         await trio.sleep(0.7)
@@ -132,8 +130,8 @@ class RestartTwice(_Script):
     """Restarts a backup twice, so that it gets the results of its previous process's requests."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, _ = await _succession(cluster)
-        await _cut(cluster, slow={(second, first): 0.8})
+        first, second, _ = await succession(cluster)
+        await cut(cluster, slow={(second, first): 0.8})
         for length_s in (0.4, 1):
             await cluster.kill(second)
             await cluster.start(second)
@@ -144,7 +142,7 @@ class RestartOften(_Script):
     """Restarts a backup until it has had ten segments, because each start adds one."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        _, second, _ = await _succession(cluster)
+        _, second, _ = await succession(cluster)
         for _ in range(10):
             await cluster.kill(second)
             await cluster.start(second)
@@ -156,7 +154,7 @@ class CutPowerAfterRollover(_Script):
     needs = (Need.LEADER, Need.KILL, Need.DISK)
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        _, second, _ = await _succession(cluster)
+        _, second, _ = await succession(cluster)
         await cluster.kill(second)
         for disk in cluster.disks(second):
             await disk.cut_power()
@@ -176,10 +174,10 @@ class RepeatedSnapshot(_Script):
     """Makes a backup request its snapshot twice, and then makes it the primary."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, _ = await _succession(cluster)
+        first, second, _ = await succession(cluster)
         await cluster.kill(second)
         await _wait_compacted(cluster, first)
-        await _cut(cluster, slow={(second, first): 0.5})
+        await cut(cluster, slow={(second, first): 0.5})
         await cluster.start(second)
         await trio.sleep(1.3)
         await cluster.kill(first)
@@ -200,7 +198,7 @@ class NeedLaggingBackup(_BrokenMinority):
     needs = (*_Script.needs, Ability.BREAK)
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, third = await _succession(cluster)
+        first, second, third = await succession(cluster)
         await cluster.isolate(second)
         await _wait_compacted(cluster, first)
         cluster.network.break_connections(first, second)  # this loses what the cut has held back
@@ -212,6 +210,6 @@ class DeafPrimary(_BrokenMinority):
     """Cuts the links to the primary, but not those from it."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        first, second, third = await _succession(cluster)
-        await _cut(cluster, (second, first), (third, first))
+        first, second, third = await succession(cluster)
+        await cut(cluster, (second, first), (third, first))
         cluster.begin(first)
