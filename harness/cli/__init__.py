@@ -102,6 +102,12 @@ _FASTER_IF_NATIVE: Final = (
 
 _IMPORTED_PERMANENTLY: Final = ("check", "verify", "convert", "search")
 
+_OF_HISTORIES: Final = ("check", "verify", "convert", "stats", "report")
+"""Commands that create many objects and hardly any cycles."""
+
+_YOUNG_OBJECTS_MAX: Final = 100_000
+"""The collector's threshold for them. The modules that a check imports as it goes have fewer objects."""
+
 
 def _tune_memory() -> None:
     with as_input_error(ConfigError):
@@ -201,8 +207,11 @@ def _import_permanently(command: str) -> None:
 
 def _perform(arguments: list[str] | None) -> int:
     # Without arguments, the process is gong's own.
-    if arguments is None and sys.argv[1:] and sys.argv[1] in _IMPORTED_PERMANENTLY:
-        _import_permanently(sys.argv[1])
+    command = sys.argv[1] if arguments is None and sys.argv[1:] else ""
+    if command in _OF_HISTORIES:
+        gc.set_threshold(_YOUNG_OBJECTS_MAX)
+    if command in _IMPORTED_PERMANENTLY:
+        _import_permanently(command)
     try:
         code: int | None = group.main(arguments, prog_name="gong", standalone_mode=False)
     except click.exceptions.NoArgsIsHelpError as question:
