@@ -14,6 +14,8 @@ Verdicts also work with `assert check(operations, model)`. A verdict is true if 
 "passed", and false if it is "failed". Using any other as a boolean raises `UndecidedError`.
 """
 
+from __future__ import annotations  # a dataclass would import the types of its fields
+
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -27,6 +29,8 @@ lazy from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, susp
 lazy from gong.checker.support.indices import index_of, indices_of
 lazy from gong.checker.support.shrink_steps import Step
 lazy from gong.history import Operation, Outcome
+
+type _Explanation = Explanation  # a dataclass looks up the first name even in a string
 
 
 class VerdictKind(StrEnum):
@@ -126,7 +130,7 @@ class Counterexample:
     """Steps to a part of the history that has no order, from which `gong.checker.cut_down` can
     start.
     """
-    details: Explanation | None = None
+    details: _Explanation | None = None
     """The parts of `explanation`. Every counterexample that gong creates has them."""
     states: tuple[Any, ...] = field(default=(), compare=False, repr=False)
     """All states that the object could have when `operation` returned, if a search has listed them."""
@@ -205,6 +209,8 @@ class KnownFailure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Verdict:
+    """What all verdicts have."""
+
     known_failures: tuple[KnownFailure, ...] = field(default=(), compare=False, repr=False)
     """The findings that `known_failure=` has accepted. A violation has them only if it passes."""
 

@@ -8,6 +8,8 @@ The Python engines take one key at a time, and `gong.checker.linearizability.per
 this interface.
 """
 
+from __future__ import annotations  # a struct would import the types of its fields
+
 from collections.abc import Callable, Sequence
 from typing import Protocol
 lazy from concurrent.futures import Executor

@@ -3,9 +3,10 @@
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
 from time import monotonic
 from typing import Final
+
+from msgspec import Struct
 
 _FIRST_WAIT_S: Final = 3.0
 """How long a suspicion must last before it is shown. Most are proved or dispelled sooner."""
@@ -29,8 +30,7 @@ class _Listener:
             self._show(str(explanation))
 
 
-@dataclass
-class Position:
+class Position(Struct):
     """How far a check has got. Another thread may read this."""
 
     keys: int = 0

@@ -3,13 +3,13 @@
 `python -m gong.native_parts` fails unless every part that this platform can have is installed.
 """
 
-import platform
 import re
-import shlex
 import sys
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
+lazy import platform
+lazy import shlex
 lazy import sysconfig
 
 SUPERVISOR_MACHINES: Final = ("x86_64", "aarch64")
@@ -23,7 +23,7 @@ _FILES: Final = {
     "voidstar": "voidstar.library",
 }
 """A part has the name of its target in CMakeLists.txt."""
-_ERROR: Final = re.compile(r"error:|undefined reference|cannot find", re.IGNORECASE)
+_ERROR: Final = r"(?i)error:|undefined reference|cannot find"
 
 
 def path_of(part: str) -> Path | None:
@@ -57,7 +57,7 @@ def why_missing(part: str) -> str:
     lines = log.read_text(errors="replace").strip().splitlines() or ["it printed nothing"]
     if len(lines) == 1:
         return f"its build failed: {lines[0]}"
-    error = next(filter(_ERROR.search, lines), lines[-1]).strip()
+    error = next((line for line in lines if re.search(_ERROR, line)), lines[-1]).strip()
     return f"its build failed: {error}. See {log}, fix the cause, and reinstall gong"
 
 

@@ -54,6 +54,21 @@ def test_checking_a_small_register_imports_no_engines_or_heavy_modules(tmp_path:
 
 
 @pytest.mark.slow
+def test_a_pass_of_a_class_imports_nothing_that_only_explains_other_verdicts(tmp_path) -> None:
+    (history := tmp_path / "history.jsonl").write_text(HISTORY)
+    (models := tmp_path / "models.py").write_text(
+        "class Register:\n"
+        "    def write(self, value): self.value = value\n"
+        "    def read(self): return getattr(self, 'value', None)\n"
+    )
+    arguments = ["check", str(history), "--model", f"{models}:Register"]
+    loaded = imported_by(f"from gong.harness.cli import main; main({arguments})")
+    assert "gong.checker.doubting.own_models" in loaded  # only a pass gets there
+    unneeded = ("explain.explanation", "explain.hard_keys", "support.shrink_steps")
+    assert loaded & {f"gong.checker.{name}" for name in unneeded} == set()
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("words", ["run -h", "search -h", "list models", "kv get -h"])
 def test_a_text_is_printed_without_trio(words: str) -> None:
     assert "trio" not in imported_by(f"from gong.harness.cli import main; main({words.split()})")

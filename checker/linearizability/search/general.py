@@ -1,5 +1,7 @@
 """Run the general search, which accepts any model and any history that other engines decline."""
 
+from __future__ import annotations  # a struct would import the types of its fields
+
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress

@@ -6,6 +6,8 @@ and calls back for each transition that it does not know. The model's declaratio
 far as is cheap: each is tested in the initial state, and every witness is replayed.
 """
 
+from __future__ import annotations  # a struct would import the types of its fields
+
 from collections.abc import Callable, Generator
 from functools import cache
 from typing import Final, Literal, NamedTuple

@@ -39,6 +39,8 @@ Moreover, operations that commute on the state do not commute here if a pending 
 state between them.
 """
 
+from __future__ import annotations  # a struct would import the types of its fields
+
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
 from typing import Final
+
+from msgspec import Struct
 
 lazy from gong.checker.budget import WORK_PER_S, Meter
 lazy from gong.checker.explain.optional import optional
@@ -17,8 +18,7 @@ _PER_OPERATION: Final = 50
 """This stands for loading and for the native engines, whose work is not counted."""
 
 
-@dataclass(kw_only=True)
-class Explaining:
+class Explaining(Struct, kw_only=True):
     """How one check explains its violation. The defaults are those of `gong.check`."""
 
     announce: Callable[[NotLinearizable], None] | None = None

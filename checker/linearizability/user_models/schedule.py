@@ -13,6 +13,8 @@ guesses `Text`, collections `Undo`, fixed amounts `Account`, the greedy search `
 single attribute the classes `Text` and `Bank`. `few_states` refutes a wrong read of a register that is a class.
 """
 
+from __future__ import annotations  # a named tuple would import the types of its fields
+
 from collections.abc import Callable, Sequence
 from enum import Flag, auto
 from functools import cache, partial
@@ -40,10 +42,6 @@ lazy from gong.checker.models.locality import has_source
 lazy from gong.checker.models.source.projection import Projection
 lazy from gong.history import Operation
 
-type _Solo = Solo  # a field of that type would import it
-
-type _Searches = Searches  # a field of that type would import it
-
 _NEARBY_WORK: Final = 2_000
 _NEARBY_WORK_MAX: Final = 5_000_000
 """The excerpts around the suspect are searched alone for this much work per earlier response, and at most that."""
@@ -68,15 +66,15 @@ class _Alone(NamedTuple):
     """A search that runs alone, and stops by itself when it slows down."""
 
     suits: _Form
-    run: Callable[[_Solo], Result | None]
+    run: Callable[[Solo], Result | None]
 
 
 class _InTurns(NamedTuple):
     """Searches that take turns with the others."""
 
     suits: _Form
-    searches: Callable[[_Searches], Sequence[Search]]
-    share: float | Callable[[_Searches], float] = 1
+    searches: Callable[[Searches], Sequence[Search]]
+    share: float | Callable[[Searches], float] = 1
     waits: int = 0
     """The number of turns that each of the others has first."""
 

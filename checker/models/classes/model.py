@@ -12,8 +12,9 @@ from collections.abc import (
     ValuesView,
 )
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import Any, Final, NoReturn
+
+from msgspec import Struct
 
 from gong.checker.model import (
     ILLEGAL,
@@ -87,8 +88,7 @@ _UNKNOWN_OUTCOME: Final = Outcome.UNKNOWN
 """Looking up a member of an enumeration is slow for something that is done for each operation."""
 
 
-@dataclass(slots=True)
-class _Transition:
+class _Transition(Struct):
     value: object
     """The object after a call. Nothing changes it any more, so `result` may refer to its parts."""
     result: Value

@@ -18,7 +18,7 @@ from types import (
 )
 from typing import Any, Final
 
-from xxhash import xxh3_64_digest
+lazy from xxhash import xxh3_64_digest
 
 DESCRIPTORS: Final = (staticmethod, classmethod, property, cached_property)
 """The types in which a class wraps its functions."""
