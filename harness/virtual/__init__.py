@@ -16,7 +16,7 @@ page, so reading the clock needs no stop.
 The top level of `native/` has the state of a run, ptrace and the table of system calls. Its folders are:
 
     scheduling/   which thread runs next: waits, futexes, spinning threads and stalls
-    processes/    creation, signals and exits, snapshots, and the use of CPU time
+    processes/    creation, signals and exits, descriptors, snapshots, and the use of CPU time
     files/        paths, file times, listings, mounts and FUSE
     network/      sockets, and the links between nodes
     machine/      clocks, timers, random bytes, and what programs learn about the machine

@@ -87,6 +87,8 @@ namespace semctl { constexpr int kId = 0, kSemaphore = 1, kCommand = 2, kStatus 
 namespace shmctl { constexpr int kId = 0, kCommand = 1, kStatus = 2; }  // also msgctl
 namespace shmget { constexpr int kKey = 0; }  // also msgget and semget
 namespace tgkill { constexpr int kProcess = 0, kThread = 1, kSignal = 2; }
+namespace clone { constexpr int kFlags = 0; }
+namespace dup { constexpr int kNew = 1; }
 namespace unshare { constexpr int kFlags = 0; }
 
 // Users

@@ -59,6 +59,9 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(sendmmsg, on_send, Cost::kSend),
     CALL(sendfile, on_sendfile, Cost::kSend),
     CALL(splice, on_splice, Cost::kCall),
+    CALL(close, on_close, Cost::kFree),
+    CALL(dup3, on_close, Cost::kFree),
+    CALL(close_range, on_close_several, Cost::kFree),
 
     CALL(rt_sigsuspend, on_signal_wait, Cost::kCall),
     CALL(rt_sigtimedwait, on_signal_wait, Cost::kCall),
@@ -78,8 +81,8 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(rt_tgsigqueueinfo, on_kill, Cost::kFree),
     CALL(pidfd_send_signal, on_kill, Cost::kFree),
     CALL(rt_sigaction, on_fault_action, Cost::kFree, {SIGSEGV}, arg::rt_sigaction::kSignal),
-    CALL(execve, on_unchanged, Cost::kFree),
-    CALL(execveat, on_unchanged, Cost::kFree),
+    CALL(execve, on_close_several, Cost::kFree),
+    CALL(execveat, on_close_several, Cost::kFree),
 
     CALL(clock_gettime, on_clock_gettime, Cost::kSpin),
     CALL(gettimeofday, on_gettimeofday, Cost::kSpin),
@@ -116,6 +119,7 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(sched_setaffinity, on_ignored, Cost::kFree),
 #ifdef SYS_poll  // newer architectures lack these
     CALL(epoll_wait, on_epoll_wait, Cost::kSpin),
+    CALL(dup2, on_close, Cost::kFree),
     CALL(poll, on_poll, Cost::kSpin),
     CALL(select, on_select, Cost::kSpin),
     CALL(pause, on_signal_wait, Cost::kCall),
@@ -152,7 +156,7 @@ const CallType* find_call_type(long number) {
 }
 
 std::string describe_current_call(const Thread& thread) {
-  // These calls do not stop, but can wait for the descriptor that is their first argument.
+  // These calls are not steps, but can wait for the descriptor that is their first argument.
   static const std::map<long, std::string> kOthers{
       {SYS_ioctl, "ioctl"}, {SYS_tee, "tee"},       {SYS_vmsplice, "vmsplice"},
       {SYS_close, "close"}, {SYS_syncfs, "syncfs"}, {SYS_sync_file_range, "sync_file_range"}};
@@ -186,6 +190,14 @@ void install_filter(const std::vector<CallType>& types, std::span<const long> mi
   finish(foreign);
   load(offsetof(seccomp_data, nr));
   for (const CallType& type : types) {
+    if (type.number == SYS_close) {
+      skip_unless(type.number, 4);
+      load(offsetof(seccomp_data, args));
+      program.push_back(BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, DescriptorTable::kSize, 0, 1));
+      finish(SECCOMP_RET_ALLOW);
+      finish(SECCOMP_RET_TRACE);
+      continue;
+    }
     if (type.commands.empty() && std::ranges::count(kMarkableCalls, type.number) > 0) {
       skip_unless(type.number, 4);
       load(offsetof(seccomp_data, args) + sizeof(uint32_t));

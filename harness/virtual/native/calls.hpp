@@ -191,6 +191,11 @@ Handler on_fault_action;
 bool notice_signals_of_descriptors(World& world);
 Handler on_kill, on_set_owner;
 
+// processes/descriptor_table.cpp
+// Returns whether the process that a thread has just created uses the same table of descriptors in the kernel.
+bool shares_descriptors(const Thread& parent);
+Handler on_close, on_close_several;
+
 // network/network.cpp
 // Returns the rows of the table for the calls that set up sockets.
 std::vector<CallType> network_calls();

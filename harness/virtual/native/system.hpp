@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <cstring>
 #include <limits>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,6 +30,12 @@
 #endif
 #ifndef SYS_pidfd_open
 #define SYS_pidfd_open 434
+#endif
+#ifndef SYS_clone3
+#define SYS_clone3 435
+#endif
+#ifndef SYS_close_range
+#define SYS_close_range 436
 #endif
 #ifndef SYS_openat2
 #define SYS_openat2 437
@@ -67,19 +74,30 @@ Result check(Result result, std::string_view what) {
 class Descriptor {
  public:
   explicit Descriptor(long number = -1) : number_(static_cast<int>(number)) {}
-  Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
+  Descriptor(Descriptor&& other) noexcept
+      : number_(std::exchange(other.number_, -1)), owner_(std::move(other.owner_)) {}
   Descriptor& operator=(Descriptor&& other) noexcept {
     std::swap(number_, other.number_);
+    std::swap(owner_, other.owner_);
     return *this;
   }
   ~Descriptor() {
-    if (number_ >= 0) close(number_);
+    if (number_ >= 0 && !owner_) close(number_);
   }
   int operator*() const { return number_; }
   explicit operator bool() const { return number_ >= 0; }
 
+  // After the first of these, the second returns further users of the same descriptor. The last user closes it.
+  void make_shareable() {
+    if (!owner_) owner_ = std::make_shared<Descriptor>(number_);
+  }
+  Descriptor shared() const { return Descriptor(owner_); }
+
  private:
+  explicit Descriptor(std::shared_ptr<Descriptor> owner) : number_(**owner), owner_(std::move(owner)) {}
+
   int number_;
+  std::shared_ptr<Descriptor> owner_;
 };
 
 // Returns the whole file without moving its offset, or as much of it as can be read.

@@ -25,6 +25,7 @@ long unless_denied(long result, const char* call, pid_t process) {
 
 Descriptor Process::copy_descriptor(int number) const {
   if (!handle) throw Refusal{"the main thread of process " + std::to_string(id) + " has ended, which needs Linux 6.9"};
+  if (const auto* known = descriptors.find(number)) return known->copy.shared();
   const long copy = unless_denied(syscall(SYS_pidfd_getfd, *handle, number, 0), "pidfd_getfd", id);
   if (copy < 0 && errno != EBADF) check(copy, "copy a descriptor of process " + std::to_string(id) + " (pidfd_getfd)");
   return Descriptor(copy);

@@ -12,6 +12,7 @@
 
 #include "arguments.hpp"
 #include "files/files.hpp"
+#include "processes/descriptor_table.hpp"
 #include "processor/processor.hpp"
 
 namespace gong {
@@ -82,6 +83,7 @@ struct Process {
 
   std::shared_ptr<PidNamespace> space, space_of_children;
   std::shared_ptr<IpcNamespace> ipc;
+  DescriptorTable descriptors;
   std::shared_ptr<Breakpoints> breakpoints;  // none unless a fault has stalled its node at locks
   uint64_t loaded_during = 0;                // the injection of that fault during which its program was loaded
   bool has_spun = false;

@@ -174,7 +174,8 @@ class Turn {
     ++world_.stops;
     thread_.spin.examination.reset();
     if (status >> 16 != PTRACE_EVENT_SECCOMP && !stalls_at_read_) renew_reads();
-    const bool follows_file_call = call_.type != nullptr && call_.type->cost == Cost::kFile;
+    const bool follows_file_call =
+        call_.type != nullptr && (call_.type->cost == Cost::kFile || call_.type->handler == on_close);
     const bool counts = !follows_file_call || ++file_stops_ % kFileStopsPerStop == 0;
     if (counts && !thread_.process->is_setting_up) ++stops_;
     if (!WIFSTOPPED(status) || status >> 16 == PTRACE_EVENT_EXIT) {

@@ -42,6 +42,16 @@ FileKind kind_of(const Files& files, const std::optional<FileStatus>& file) {
   }
 }
 
+std::optional<FileStatus> status_of_descriptor(Files& files, const Thread& thread, int number) {
+  Process& process = *thread.process;
+  if (const auto* known = process.descriptors.find(number)) return known->status;
+  Descriptor copy = files.may_have_disks ? Descriptor() : process.copy_descriptor(number);
+  if (!copy) return look_up(files, thread, {number});
+  const std::optional<FileStatus> status = status_of(files, *copy);
+  process.descriptors.remember(number, copy, status);
+  return status;
+}
+
 bool is_only_for_sockets(const Call& call) {
   const long number = call.type->number;
   return number != SYS_read && number != SYS_readv && number != SYS_write && number != SYS_writev &&
@@ -442,8 +452,7 @@ Cost inspect_descriptor(World& world, Thread& thread) {
   const int number = call.integer(arg::kDescriptor);
   const Cost cost = call.type->cost;
   if (!is_only_for_sockets(call)) {
-    const Descriptor copy = world.files.may_have_disks ? Descriptor() : thread.process->copy_descriptor(number);
-    call.status = copy ? status_of(world.files, *copy) : look_up(world.files, thread, {number});
+    call.status = status_of_descriptor(world.files, thread, number);
     call.file = kind_of(world.files, call.status);
   }
   if (call.file == FileKind::kFuseDevice && cost == Cost::kReceive) {

@@ -30,6 +30,7 @@ void stop_waiting(Thread& thread) {
   thread.is_blocked = thread.process->is_stopped = false;
   thread.vfork_child = 0;
   thread.watched.clear();
+  thread.process->descriptors.clear();
   thread.call.futex.reset();
 }
 
@@ -157,6 +158,10 @@ Thread& add_thread(World& world, pid_t id, const Thread* parent) {
   thread.process->handle = Descriptor(check(syscall(SYS_pidfd_open, id, 0), "open a pidfd, which needs Linux 5.6"));
   give_streams(thread, parent != nullptr ? parent->process->offspring : world.stream("root"));
   if (parent != nullptr) {
+    if (shares_descriptors(*parent)) {
+      thread.process->descriptors.suspend();
+      parent->process->descriptors.suspend();
+    }
     thread.process->node = parent->process->node;
     thread.process->program = parent->process->program;
     thread.process->signals_file = parent->process->signals_file;
@@ -184,6 +189,7 @@ void prepare_program(World& world, Thread& thread) {
   release_vfork_parent(world, thread);
   thread.own_id = thread.process->own_id;
   thread.call = Call{};
+  thread.process->descriptors.resume();
   wake_abandoned_futexes(world);
   thread.process->handle = Descriptor(check(syscall(SYS_pidfd_open, thread.id, 0), "open a pidfd"));
   thread.run_to_call_boundary();

@@ -55,19 +55,20 @@ bool is_epoll(const Descriptor& descriptor) {
   return epoll_ctl(*descriptor, EPOLL_CTL_DEL, *never_added, nullptr) < 0 && errno == ENOENT;
 }
 
-// Decides a call of the families of `poll` and `select`, whose descriptors are already watched.
-Action await_descriptors(World& world, Thread& thread, Timeout timeout, bool is_valid,
-                         const std::function<void()>& clear_results) {
-  if (!is_valid || thread.call.has_news || is_any_ready(thread)) {
-    return attempt(timeout.removed(thread.call), [&world, &thread, timeout](long result) {
-      timeout.store_rest(world, thread);
-      return result;
-    });
-  }
-  if (!has_expired(world, thread)) return block();
-  clear_results();
-  timeout.store_rest(world, thread);
-  return respond(0);
+// Returns the state of each watched descriptor. Passing it on to `poll` and `select` saves the stop of an attempt.
+std::vector<pollfd> poll_watched(const Thread& thread) {
+  std::vector<pollfd> states;
+  for (const Watched& watched : thread.watched) states.push_back({*watched.copy, watched.events, 0});
+  while (poll(states.data(), states.size(), 0) < 0) check(errno == EINTR ? 0 : -1, "poll");
+  return states;
+}
+
+// Leaves a call of the families of `poll` and `select` to the kernel, which knows about signals and invalid arguments.
+Action attempt_wait(World& world, Thread& thread, Timeout timeout) {
+  return attempt(timeout.removed(thread.call), [&world, &thread, timeout](long result) {
+    timeout.store_rest(world, thread);
+    return result;
+  });
 }
 
 // Returns whether the first arguments of `wait4` or `waitid` select a child.
@@ -132,16 +133,13 @@ Action deliver_signals(const Call& call, long result) {
 bool watch(Thread& thread, int descriptor, short events) {
   Descriptor copy = thread.process->copy_descriptor(descriptor);
   if (!copy) return false;
+  thread.process->descriptors.remember(descriptor, copy);
   thread.watched.push_back({std::move(copy), events});
   return true;
 }
 
 bool is_any_ready(const Thread& thread) {
-  std::vector<pollfd> descriptors;
-  for (const Watched& watched : thread.watched) descriptors.push_back({*watched.copy, watched.events, 0});
-  int ready;
-  while ((ready = poll(descriptors.data(), descriptors.size(), 0)) < 0) check(errno == EINTR ? 0 : -1, "poll");
-  return ready > 0;
+  return std::ranges::any_of(poll_watched(thread), [](const pollfd& state) { return state.revents != 0; });
 }
 
 // Nothing tells the supervisor when such a call can go on, so it tries again, less often as the wait gets longer.
@@ -195,12 +193,17 @@ Action on_poll(World& world, Thread& thread) {
   const std::string_view view(reinterpret_cast<char*>(entries.data()), entries.size() * sizeof(pollfd));
   std::copy_n(bytes.data(), view.size(), reinterpret_cast<char*>(entries.data()));
   bool is_valid = entries.size() == count;
-  for (pollfd& entry : entries) {
-    if (entry.fd >= 0) is_valid &= watch(thread, entry.fd, entry.events);
-    entry.revents = 0;
+  for (const pollfd& entry : entries) is_valid &= entry.fd < 0 || watch(thread, entry.fd, entry.events);
+  if (!is_valid || call.has_news) return attempt_wait(world, thread, timeout);
+  const std::vector<pollfd> states = poll_watched(thread);
+  long ready = 0;
+  for (auto state = states.begin(); pollfd& entry : entries) {
+    entry.revents = entry.fd < 0 ? 0 : state++->revents;
+    ready += entry.revents != 0;
   }
-  return await_descriptors(world, thread, timeout, is_valid,
-                           [&] { thread.write_bytes(call[arg::poll::kEntries], view); });
+  if (ready == 0 && !has_expired(world, thread)) return block();
+  timeout.store_rest(world, thread);
+  return respond(thread.write_bytes(call[arg::poll::kEntries], view) ? ready : -EFAULT);
 }
 
 Action on_select(World& world, Thread& thread) {
@@ -210,27 +213,45 @@ Action on_select(World& world, Thread& thread) {
   if (!timeout.start(world, thread) || call.integer(arg::select::kCount) < 0) return proceed();
   const size_t count = std::min<size_t>(call.integer(arg::select::kCount), kDescriptorsMax),
                size = (count + 63) / 64 * 8;
-  constexpr short kEvents[] = {POLLIN, POLLOUT, POLLPRI};
+  // What each of the three sets asks for, and the states that Linux reports in it.
+  constexpr short kEvents[] = {POLLIN | POLLRDNORM | POLLRDBAND, POLLOUT | POLLWRNORM | POLLWRBAND, POLLPRI};
+  constexpr short kReported[] = {POLLNVAL | POLLERR | POLLHUP, POLLNVAL | POLLERR, POLLNVAL};
+  std::vector<std::pair<int, size_t>> members;  // the set and the number of each watched descriptor
   bool is_valid = true;
   for (int set = 0; set < 3; ++set) {
     if (call[arg::select::kReadSet + set] == 0) continue;
     const std::string bits = thread.read_bytes(call[arg::select::kReadSet + set], size);
     is_valid &= bits.size() == size;
     for (size_t number = 0; is_valid && number < count; ++number) {
-      if (bits[number / 8] >> number % 8 & 1) is_valid &= watch(thread, number, kEvents[set]);
+      if (!(bits[number / 8] >> number % 8 & 1)) continue;
+      is_valid = watch(thread, number, kEvents[set]);
+      members.emplace_back(set, number);
     }
   }
-  const auto clear_sets = [&] {
-    for (int set = arg::select::kReadSet; set <= arg::select::kExceptSet; ++set) {
-      if (call[set] != 0) thread.write_bytes(call[set], std::string(size, '\0'));
+  if (!is_valid || call.has_news) return attempt_wait(world, thread, timeout);
+  std::vector<std::string> results(3, std::string(size, '\0'));
+  long ready = 0;
+  bool has_ignored_state = false;
+  for (auto member = members.begin(); const pollfd& state : poll_watched(thread)) {
+    const auto [set, number] = *member++;
+    if (state.revents & (kEvents[set] | kReported[set])) {
+      results[set][number / 8] |= 1 << number % 8;
+      ++ready;
+    } else {
+      has_ignored_state |= state.revents != 0;
     }
-  };
-  // `poll` always reports a hang-up, which `select` ignores in two of its sets. The call is then retried at intervals.
-  if (std::exchange(thread.call.was_attempted, false) && !call.has_news && is_any_ready(thread)) {
-    thread.watched.clear();
-    if (!has_expired(world, thread)) return block_and_retry(world, call);
   }
-  return await_descriptors(world, thread, timeout, is_valid, clear_sets);
+  if (ready == 0 && !has_expired(world, thread)) {
+    if (!has_ignored_state) return block();
+    thread.watched.clear();  // a hang-up would wake the thread again and again
+    return block_and_retry(world, call);
+  }
+  timeout.store_rest(world, thread);
+  for (int set = 0; set < 3; ++set) {
+    const uint64_t address = call[arg::select::kReadSet + set];
+    if (address != 0 && !thread.write_bytes(address, results[set])) return respond(-EFAULT);
+  }
+  return respond(ready);
 }
 
 Action on_signal_wait(World& world, Thread& thread) {

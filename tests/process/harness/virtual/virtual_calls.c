@@ -12,6 +12,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
+#include <sched.h>
 #include <semaphore.h>
 #include <signal.h>
 #include <spawn.h>
@@ -231,6 +232,111 @@ static void readiness(void) {
   SHOW(read(ends[0], &byte, 1));
   timeout = (struct timeval){0, kShortMs * 1000};
   TIMED(select(ends[0] + 1, NULL, NULL, &set, &timeout));  // a hang-up is not an exceptional condition
+}
+
+static void show_states(const int* numbers, int count) {
+  struct pollfd entries[count + 1];
+  fd_set sets[3] = {0};
+  entries[count] = (struct pollfd){-1, POLLIN, POLLIN};
+  for (int index = 0; index < count; ++index) {
+    entries[index] = (struct pollfd){numbers[index], POLLIN | POLLOUT | POLLPRI | POLLRDHUP, -1};
+    for (int set = 0; set < 3; ++set) FD_SET(numbers[index], sets + set);
+  }
+  SHOW(poll(entries, count + 1, kShortMs));
+  SHOW(entries[count].revents);
+  SHOW(select(100, sets, sets + 1, sets + 2, &(struct timeval){0, kShortMs * 1000}));
+  for (int index = 0; index < count; ++index) {
+    printf("  %#x ", entries[index].revents);
+    for (int set = 0; set < 3; ++set) printf("%d", FD_ISSET(numbers[index], sets + set));
+  }
+  puts("");
+}
+
+static void states_of_descriptors(void) {
+  int without_writer[2], without_reader[2], server = listener();
+  pipe(without_writer), close(without_writer[1]);
+  pipe(without_reader), close(without_reader[0]);
+  show_states((int[]){ends[0], ends[1], without_writer[0], without_reader[1], server, open("/dev/null", O_RDONLY)}, 6);
+  connect_ends();
+  send(ends[1], "x", 1, MSG_OOB), nap();
+  show_states(ends, 2);
+  shutdown(ends[1], SHUT_WR), nap();
+  show_states((int[]){ends[0], ends[1], ends[0]}, 3);
+  setsockopt(ends[1], SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
+  close(ends[1]), nap();
+  show_states(ends, 1);
+  show_states(&server, 1);
+}
+
+// Lets the supervisor remember a socket at `ends[0]`. Its peer is at `ends[1]`.
+static void use_socket(void) {
+  socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
+  write(ends[1], "x", 1);
+  SHOW(poll(&(struct pollfd){ends[0], POLLIN, 0}, 1, kLongMs) + read(ends[0], &(char){0}, 1));
+}
+
+// Shows whether that socket has really been closed, and what its number is now.
+static void show_replacement(void) {
+  struct pollfd peer = {ends[1], POLLIN, 0};
+  poll(&peer, 1, kShortMs);
+  SHOW(peer.revents);
+  show_states(ends, 1);
+}
+
+static void* close_first_end(void* unused) { return close(ends[0]), unused; }
+
+static void pass_descriptor(int from, int to, int number) {
+  struct {
+    struct cmsghdr header;
+    int number;
+  } control = {{CMSG_LEN(sizeof number), SOL_SOCKET, SCM_RIGHTS}, number};
+  struct msghdr message = {NULL, 0, &(struct iovec){&(char){0}, 1}, 1, &control, sizeof control, 0};
+  sendmsg(from, &message, 0);
+  close(ends[0]);
+  recvmsg(to, &message, 0);
+  SHOW(control.number == ends[0]);
+}
+
+static void replaced_descriptors(void) {
+  if (arguments[0]) {  // this is the new program
+    ends[0] = atoi(arguments[0]), ends[1] = atoi(arguments[1]);
+    show_replacement();  // `main` has opened a pipe under a number that was closed
+    return;
+  }
+  int other[2];
+  socketpair(AF_UNIX, SOCK_STREAM, 0, other);
+  use_socket(), close(ends[0]), show_replacement();
+  SHOW(eventfd(1, 0) == ends[0]), show_replacement();
+  use_socket(), dup2(other[0], ends[0]), show_replacement();
+  use_socket(), dup3(other[0], ends[0], 0), show_replacement();
+  use_socket(), dup2(999, ends[0]), show_replacement();
+  use_socket(), pthread_join(start(close_first_end, NULL), NULL), show_replacement();
+  use_socket(), pass_descriptor(other[0], other[1], eventfd(1, 0)), show_replacement();
+  use_socket(), status_of(LATER(close(ends[0]); show_replacement()), 0), show_replacement();
+  socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
+  for (int number = 254; number < 258; ++number) {  // the supervisor sees the closing only of small numbers
+    dup2(ends[0], number);
+    SHOW(poll(&(struct pollfd){number, POLLOUT, 0}, 1, kLongMs));
+    close(number);
+  }
+  pid_t holder = LATER(poll(&(struct pollfd){ends[0], POLLOUT, 0}, 1, kLongMs); pause());
+  close(ends[0]), nap(), nap(), finish(holder), show_replacement();
+
+  use_socket(), fcntl(ends[0], F_SETFD, FD_CLOEXEC);
+  char numbers[2][12];
+  for (int index = 0; index < 2; ++index) sprintf(numbers[index], "%d", ends[index]);
+  execl("/proc/self/exe", "calls", "replaced_descriptors", numbers[0], numbers[1], NULL);
+}
+
+static int close_as_process(void* unused) { return close_first_end(unused) != NULL; }
+
+static void shared_descriptors(void) {
+  enum { kCloseRange = 436 };
+  static char stack[1 << 16];
+  status_of(LATER(use_socket(); syscall(kCloseRange, ends[0], ends[0], 0); show_replacement()), 0);
+  use_socket();
+  status_of(clone(close_as_process, stack + sizeof stack, CLONE_FILES | SIGCHLD, NULL), 0);
+  show_replacement();
 }
 
 static void transfer_large(void) {
@@ -714,7 +820,8 @@ static const struct Case kCompared[] = {
     CASE(sockets), CASE(interruptions), CASE(restarts), CASE(signal_masks), CASE(signal_descriptors),
     CASE(main_thread_gets_signals), CASE(stop_and_continue), CASE(ends_of_processes), CASE(death_of_a_parent),
     CASE(signal_timers), CASE(timer_descriptors), CASE(futexes), CASE(shared_futexes), CASE(locks),
-    CASE(inheriting_mutexes), CASE(signal_driven_io), CASE(changing_blocking_mode), CASE(stop_of_threads), {0}};
+    CASE(inheriting_mutexes), CASE(signal_driven_io), CASE(changing_blocking_mode), CASE(stop_of_threads),
+    CASE(states_of_descriptors), CASE(replaced_descriptors), CASE(shared_descriptors), {0}};
 static const struct Case kVirtual[] = {
     CASE(entropy), CASE(one_year), CASE(clock_jump), CASE(busy_loop), CASE(unknown_wait), CASE(deadlock),
     CASE(requeue_to_mutex), CASE(message_queue), CASE(outside_socket), CASE(forbid), {0}};
