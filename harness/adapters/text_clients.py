@@ -1,20 +1,22 @@
 """Base classes for clients that speak HTTP, lines or RESP, or run a program. `gong init` uses them.
 
-They return each reply as one string, and leave its meaning to the subclass. Each request has its own
-connection, because small servers often close it after one reply, or serve only one at a time.
+They return each reply as one string, and leave its meaning to the subclass. By default, each request has
+its own connection, because small servers often close it after one reply, or serve only one at a time.
 """
 
 import gzip
 import json
 import re
+import select
 import shlex
 import socket
 import time
+import weakref
 import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
-from contextlib import closing
-from functools import partial
+from contextlib import ExitStack
+from functools import cached_property, partial
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from io import BufferedReader, BytesIO
 from itertools import count
@@ -58,6 +60,9 @@ _ADDRESS: Final = re.compile(r"(?:(?<![\w.-])([\w.-]+):|^:?|=:?)(\d{2,5})(?![\w.
 A host must begin a word. Otherwise, a long value would be scanned again from each of its characters.
 """
 _RETRY_S: Final = 0.4
+_KEPT_S: Final = 1.0
+"""A connection is not reused after this age. A client therefore notices a server that accepts no new
+ones, and does not race with the usual timeouts of idle connections."""
 _nonces: Final = count(1)
 
 
@@ -131,11 +136,43 @@ class _Client(ABC):
         return next(_nonces)
 
 
+class _KeptConnections:
+    """One idle connection for each address, with the time at which it was opened."""
+
+    def __init__(self) -> None:
+        self.reuses = 0
+        self._idle: dict[str, tuple[socket.socket, float]] = {}
+
+    def take(self, address: str) -> tuple[socket.socket, float] | None:
+        """Return the connection unless it is old or readable. It has then ended, or has stray bytes."""
+        if (kept := self._idle.pop(address, None)) is None:
+            return None
+        connection, opened_at = kept
+        looking = select.poll()
+        looking.register(connection, select.POLLIN)
+        if time.monotonic() - opened_at > _KEPT_S or looking.poll(0):
+            connection.close()
+            return None
+        self.reuses += 1
+        return kept
+
+    def keep(self, address: str, connection: socket.socket, opened_at: float) -> None:
+        self._idle[address] = connection, opened_at
+
+    def close(self) -> None:
+        idle, self._idle = self._idle, {}
+        for connection, _ in idle.values():
+            connection.close()
+
+
 class TextClient(_Client):
     """A client of one node. It never repeats a request, except to follow a redirect."""
 
     timeout_s: float = 2
     """The time limit for connecting, and for each wait for data."""
+    keeps_connections = False
+    """Whether an HTTP or RESP connection carries further requests, which makes a run cheaper. The
+    server must then serve all clients while their connections stay open."""
     _complete_errors = (UnexpectedReply,)
     """No late response can follow these, so a run goes on with the same client."""
 
@@ -159,12 +196,34 @@ class TextClient(_Client):
         return reply
 
     def _send_once(self, request: str) -> str:
-        with connect(self.served_by.address(), self.timeout_s) as connection:
-            return self._exchange(connection, request)
+        """An error on a kept connection is not `Unreachable`, because the request may have arrived."""
+        address = self.served_by.address()
+        kept = self._kept.take(address) if self.keeps_connections else None
+        connection, opened_at = kept or (connect(address, self.timeout_s), time.monotonic())
+        with ExitStack() as closing:  # after an error, a late reply must not reach the next request
+            closing.enter_context(connection)
+            if connection.gettimeout() != self.timeout_s:
+                connection.settimeout(self.timeout_s)
+            reply = self._exchange(connection, request)
+            if self.keeps_connections and connection.fileno() >= 0:
+                closing.pop_all()
+                self._kept.keep(address, connection, opened_at)
+        return reply
+
+    @cached_property
+    def _kept(self) -> _KeptConnections:
+        kept = _KeptConnections()
+        weakref.finalize(self, kept.close)  # `leads` and `begin` use clients without closing them
+        return kept
+
+    def close(self) -> None:
+        """Close the connections that were kept."""
+        if self.keeps_connections:
+            self._kept.close()
 
     @abstractmethod
     def _exchange(self, connection: socket.socket, request: str) -> str:
-        """Send a request over a new connection, and return its reply."""
+        """Send a request, and return its reply. Close the connection if it cannot carry another."""
 
     def _redirect(self, request: str, reply: str) -> tuple[Node, str] | None:
         """Return the node that a reply redirects to, and the request for it."""
@@ -218,11 +277,13 @@ class HttpClient(TextClient):
         headers = {"Content-Type": _content_type(body)} if body else {}
         for name, text in self.headers.items():
             headers[name.title()] = text.replace("{nonce}", str(self.nonce()))
-        with closing(_OneWrite(self.served_by.address())) as http:
-            http.sock = connection
-            http.request(method, path, body.encode() or None, headers)
-            with http.getresponse() as response:
-                content = response.read(_REPLY_BYTES_MAX)
+        http = _OneWrite(self.served_by.address())
+        http.sock = connection
+        http.request(method, path, body.encode() or None, headers)
+        with http.getresponse() as response:  # this closes the connection if the server says so
+            content = response.read(_REPLY_BYTES_MAX)
+            if not response.isclosed():  # the rest is unread
+                connection.close()
         if response.length:
             raise ConnectionError("the reply is incomplete")
         is_compressed = response.getheader("Content-Encoding", "").lower() == "gzip"
@@ -264,7 +325,8 @@ class LineClient(TextClient):
 
     def _exchange(self, connection: socket.socket, request: str) -> str:
         replies = []
-        with connection.makefile("rb") as file:
+        # Nothing says how many lines a reply has, so a late one could pass for the next reply.
+        with connection, connection.makefile("rb") as file:
             for _ in range(self.greeting_lines):
                 _read_line(file)
             for line in request.split("\n"):

@@ -3,7 +3,7 @@
 import re
 import shlex
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from http.client import HTTPException
 from itertools import count
@@ -21,6 +21,8 @@ from gong.harness.first_test.patterns import matches_any, trial_value
 from gong.harness.first_test.requests import CLIENTS, Request, Requests
 
 PAUSE_S: Final = 0.4
+CONNECTIONS: Final = 64
+"""This exceeds the clients of a search, and the usual sizes of a pool of threads."""
 _numbers: Final = count(1)
 """All clusters share it, because a server may keep its data outside its directory."""
 
@@ -226,15 +228,40 @@ class Probe:
         return await self._send(node, self.requests.delete, key=key, expected=value)
 
     async def _write(
-        self, node: Node, code: Request, key: str, *, old: str = "", padding: str = ""
+        self,
+        node: Node,
+        code: Request,
+        key: str,
+        *,
+        old: str = "",
+        padding: str = "",
+        client: TextClient | None = None,
     ) -> Exchange:
         value = trial_value(next(_numbers)) + padding
         sent = value.replace("v", "1") if self.requests.has_integer_values else value
-        return await self._send(node, code, key=key, value=value, old=old, expected=sent)
+        return await self._send(
+            node, code, key=key, value=value, old=old, expected=sent, client=client
+        )
 
     async def get(self, node: Node, key: str, expected: str = "") -> Exchange:
         """Read a key."""
         return await self._send(node, self.requests.get, key=key, expected=expected)
+
+    async def can_keep_connections(self, node: Node, written: str) -> bool:
+        """Return whether each of many connections serves a write and a read while all stay open."""
+        with ExitStack() as clients:
+            for _ in range(CONNECTIONS):
+                client = clients.enter_context(closing(self._client(node)))
+                client.keeps_connections = True
+                write = await self._write(node, self.requests.put, new_key(), client=client)
+                if not matching(written, [write]):
+                    return False
+                read = await self._send(
+                    node, self.requests.get, key=write.key, expected=write.value, client=client
+                )
+                if not (read.has_value and client._kept.reuses):  # noqa: SLF001 - only a trial needs it
+                    return False
+        return True
 
     async def read_back(
         self,
@@ -269,9 +296,16 @@ class Probe:
         return client
 
     async def _send(
-        self, node: Node, code: Request, *, key: str, expected: str, **values: str
+        self,
+        node: Node,
+        code: Request,
+        *,
+        key: str,
+        expected: str,
+        client: TextClient | None = None,
+        **values: str,
     ) -> Exchange:
-        client = self._client(node)
+        client = client or self._client(node)
         request = code.evaluate(self=client, key=key, **values)
         return await self._exchange(client, request, key=key, expected=expected)
 

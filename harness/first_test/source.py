@@ -10,7 +10,7 @@ from gong.harness.first_test.command import Command
 from gong.harness.first_test.lessons import Lessons
 from gong.harness.first_test.literals import raw_string, string
 from gong.harness.first_test.patterns import pattern_of
-from gong.harness.first_test.probe import replies_of
+from gong.harness.first_test.probe import CONNECTIONS, replies_of
 from gong.harness.first_test.requests import BEGIN_SHARE, CLIENTS, Request, Requests
 
 _CLIENT: Final = """\
@@ -23,6 +23,7 @@ from gong.harness.adapters.text_clients import {base}, UnexpectedReply, Unreacha
 class Client({base}):
 {attributes}\
 {methods}"""
+_REMARKS: Final = {"keeps_connections": f"  # the server served {CONNECTIONS} open connections"}
 _UNKNOWN: Final = "raise UnexpectedReply(reply)"
 _SKELETON: Final = '''\
 
@@ -105,7 +106,9 @@ def skeleton(command: Command, nodes: int, leader: str | None = None) -> str:
 def complete_test(command: Command, nodes: int, requests: Requests, lessons: Lessons) -> str:
     """Return a test whose client accepts only the replies that the trial has seen."""
     modules = ["re"]
-    attributes = [f"{name} = {value!r}" for name, value in lessons.attributes.items()]
+    attributes = [
+        f"{name} = {value!r}{_REMARKS.get(name, '')}" for name, value in lessons.attributes.items()
+    ]
     if requests.api == "command":
         modules.append("pathlib")
         attributes.append("directory = pathlib.Path(__file__).absolute().parent")

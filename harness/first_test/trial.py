@@ -94,11 +94,7 @@ class Trial:
             if lessons.misses:
                 announce("Reading from a deposed leader …")
                 await self._learn_refused(lessons)
-            if self._requests.has_integer_values:
-                lessons.value_bytes_max = 0
-            else:
-                announce("Trying long values …")
-                await self._learn_length(lessons)
+            await self._learn_limits(lessons, announce)
             if self._requests.delete or self._requests.cas:
                 announce("Changing absent keys …")
                 async with self._new_cluster() as probe:
@@ -130,26 +126,21 @@ class Trial:
                 lessons, await reads_of_deposed(probe, await probe.begin(self._patience_s))
             )
 
-    async def _learn_length(self, lessons: Lessons) -> None:
-        """Try long values. A run would do so too, but one that is too long may wedge its cluster."""
+    async def _learn_limits(self, lessons: Lessons, announce: Callable[[str], object]) -> None:
+        """Try long values, and then many open connections."""
+        has_text = not self._requests.has_integer_values
+        may_keep = self._requests.api in ("http", "resp")
+        if not has_text:
+            lessons.value_bytes_max = 0
+        if not (has_text or may_keep):
+            return
+        announce("Trying long values …" if has_text else "Trying many connections …")
         async with self._new_cluster() as probe:
             node = (await probe.begin(self._patience_s)).node
-            longest = 0
-            for size in sorted({*VALUE_BYTES} - {0}):
-                # Without a line feed, the first packet of a reply would pass for all of it.
-                if size > _ONE_PACKET_BYTES and "replies_end_lines" in lessons.attributes:
-                    lessons.value_bytes_max = longest
-                    return
-                if not await _stores(probe, node, size, lessons):
-                    lessons.value_bytes_max = longest
-                    lessons.notes.append(
-                        f"A value of {size:,} bytes got another reply than a short one, or did "
-                        "not come back whole, so the test sends shorter values, with which fewer "
-                        "writes can be torn. If the server should take it, fix the server or the "
-                        "patterns, and delete `value_bytes_max`."
-                    )
-                    return
-                longest = size
+            if has_text:
+                await _learn_length(probe, node, lessons)
+            if may_keep and await probe.can_keep_connections(node, lessons.written):
+                lessons.attributes["keeps_connections"] = True
 
     async def _learn_roles(self, lessons: Lessons) -> None:
         async with self._new_cluster() as probe:
@@ -159,6 +150,26 @@ class Trial:
             lessons.roles = await find_roles(
                 probe, leader=served[lessons.leader_serves], within_s=self._patience_s
             )
+
+
+async def _learn_length(probe: Probe, node: Node, lessons: Lessons) -> None:
+    """Try long values. A run would do so too, but one that is too long may wedge its cluster."""
+    longest = 0
+    for size in sorted({*VALUE_BYTES} - {0}):
+        # Without a line feed, the first packet of a reply would pass for all of it.
+        if size > _ONE_PACKET_BYTES and "replies_end_lines" in lessons.attributes:
+            lessons.value_bytes_max = longest
+            return
+        if not await _stores(probe, node, size, lessons):
+            lessons.value_bytes_max = longest
+            lessons.notes.append(
+                f"A value of {size:,} bytes got another reply than a short one, or did "
+                "not come back whole, so the test sends shorter values, with which fewer "
+                "writes can be torn. If the server should take it, fix the server or the "
+                "patterns, and delete `value_bytes_max`."
+            )
+            return
+        longest = size
 
 
 async def _stores(probe: Probe, node: Node, size: int, lessons: Lessons) -> bool:

@@ -95,11 +95,16 @@ def refuses_write(key):
 
 
 class Http(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1" if str(OPTIONS.style).startswith("keeps") else "HTTP/1.0"
+    disable_nagle_algorithm = True
+    lock = threading.Lock()
+
     def do_PUT(self):
         body = self.rfile.read(int(self.headers["Content-Length"] or 0)).decode()
         if self.headers["Content-Type"] == "application/json":
             body = json.loads(body)["value"]
-        status, text = self.execute(self.path.removeprefix("/kv/"), body)
+        with self.lock:
+            status, text = self.execute(self.path.removeprefix("/kv/"), body)
         self.send_response(status)
         self.send_header("Location", f"http://{access('leader')}{self.path}")
         if OPTIONS.style != "unsized":
@@ -233,12 +238,16 @@ class Server(socketserver.TCPServer):
     request_queue_size = 128
 
 
+class ThreadingServer(socketserver.ThreadingMixIn, Server):
+    daemon_threads = True
+
+
 threading.Thread(
     target=hold_elections if "elects" in str(OPTIONS.style) else campaign, daemon=True
 ).start()
 host, port = OPTIONS.listen.split(":")
 handler = {"lines": Lines, "greets": Lines, "unended": Lines, "resp": Resp}.get(OPTIONS.style, Http)
-server = Server((host, int(port)), handler)
+server = (ThreadingServer if OPTIONS.style == "keeps-many" else Server)((host, int(port)), handler)
 if OPTIONS.style == "console":
     threading.Thread(target=read_console, daemon=True).start()
 server.serve_forever()

@@ -69,6 +69,8 @@ def run(*options, status=0):
     ("style", "options"),
     [
         ("odd", HTTP),
+        ("keeps-many", HTTP),
+        ("keeps-one", HTTP),
         ("console", HTTP),
         ("vague", HTTP),
         ("integers", ("--put", "PUT /kv/{key.int} {value.int}", "--get", "GET /kv/{key.int}")),
@@ -83,6 +85,7 @@ def test_a_correct_server_passes(init, style, options):
     assert "will report a stale read" not in printed
     assert "cannot tell a refusal" not in printed
     assert "\x1b" not in printed
+    assert ("keeps_connections = True" in Path("t.py").read_text()) == (style == "keeps-many")
     assert sorted(path.name for path in Path().iterdir()) == ["one_writer.py", "t.py"]
     # Without a pattern for an absent key, the final reads need most keys to have been written.
     status = 2 if style == "vague" else 0
