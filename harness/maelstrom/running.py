@@ -72,18 +72,20 @@ class Running(ClusterRun):
             concurrency=settings.clients + self._final_clients,
             reactions=reactions,
         )
-        self._loaded = replace(self._loaded, asked=self._binding.operations)
+        self.results.loaded = replace(self.results.loaded, asked=self._binding.operations)
 
     async def start(self) -> None:
         """Start all nodes; raises StartError."""
-        self._started = replace(self._started, program=" ".join(self._settings.command))
+        self.results.started = replace(
+            self.results.started, program=" ".join(self._settings.command)
+        )
         await self.cluster.start_all()
 
     @asynccontextmanager
     async def watched(self) -> AsyncIterator[None]:
         """In a varied run of lin-kv, also record the responses that arrive after the timeout."""
         async with super().watched(), trio.open_nursery() as late:
-            if self._context.options.vary and self._binding.needs_majority:
+            if self.context.options.vary and self._binding.needs_majority:
                 self._shared = replace(self._shared, late=late)
             yield
             late.cancel_scope.cancel()
@@ -118,11 +120,11 @@ class Running(ClusterRun):
             await self.control.stop.wait()
             return
         workers = [self._worker_for(number) for number in range(self._settings.clients)]
-        if self._settings.workload == "lin-kv" and Need.REQUESTS in self._context.needs:
+        if self._settings.workload == "lin-kv" and Need.REQUESTS in self.context.needs:
             unused = [f"k{number}" for number in reversed(_DRILL_KEYS)]
             self.control.gate.steering.keys = DrillKeys(unused=unused, has_integers=True)
-        workload, context = self._workload, self._context
-        self._loaded = await play_load(
+        workload, context = self._workload, self.context
+        self.results.loaded = await play_load(
             workload, workload.load, workers, context, self.control, recovery=self._recovery
         )
         await self._notice_exits()
@@ -141,7 +143,7 @@ class Running(ClusterRun):
     async def wait_serving(self) -> str | None:
         """Give the nodes time to converge, if there are final reads."""
         if self._workload.settles and not self._reactions.crash:
-            self._context.progress.phase = "recovering"
+            self.context.progress.phase = "recovering"
             await trio.sleep(self._settings.recovery_s)
         return None
 
@@ -153,7 +155,7 @@ class Running(ClusterRun):
 
         async def read(load: Load, number: int) -> None:
             worker = self._worker_for(number, process=self._settings.clients + number)
-            played = await self._reader.play(time_limit(load, FINAL_READS_S), worker)
+            played = await self.reader.play(time_limit(load, FINAL_READS_S), worker)
             if played.failed + played.unknown and not played.ok:
                 silent.append(self._settings.nodes[number % len(self._settings.nodes)])
 
@@ -166,7 +168,7 @@ class Running(ClusterRun):
 
     async def _require_progress(self) -> str | None:
         """Return the problem if a majority serves no write. `--availability` replaces that rule."""
-        context, settings = self._context, self._settings
+        context, settings = self.context, self._settings
         if settings.availability is not None or not settings.rate or node_down(self.cluster):
             return None
         self._shared.messages.limit_latency(_FINAL_LATENCY_S)
@@ -181,7 +183,7 @@ class Running(ClusterRun):
 
     async def probe_recovery(self) -> None:
         """Send the load's requests again, unless `--availability` says how many must succeed."""
-        context, settings, nodes = self._context, self._settings, self.cluster.nodes
+        context, settings, nodes = self.context, self._settings, self.cluster.nodes
         is_needed = settings.availability is None and needs_probes(self._recovery, context)
         if not is_needed or node_down(self.cluster):
             return
@@ -201,16 +203,18 @@ class Running(ClusterRun):
 
         patience_s = context.options.progress_within_s or bound_for(context.progress)
         recovery, workers = self._recovery, [*map(worker, range(settings.clients))]
-        self._healed = await probe(self._healed, recovery, workers, context, patience_s=patience_s)
-        self._healed = await retry_suspects(self._healed, recovery, workers)
+        self.results.healed = await probe(
+            self.results.healed, recovery, workers, context, patience_s=patience_s
+        )
+        self.results.healed = await retry_suspects(self.results.healed, recovery, workers)
 
     def end(self) -> None:
         """Collect the unexpected exits."""
-        self._ends = collect_ends(self.cluster, REPLICAS, self._context.remarks)
+        self.results.ends = collect_ends(self.cluster, REPLICAS, self.context.remarks)
 
     def _final_control(self) -> ClusterControl:
         """Return a control whose partitions the history records, but which count as no fault."""
-        context = self._context
+        context = self.context
         target = Target(
             cluster=self.cluster,
             recorder=context.recorder,
@@ -234,7 +238,7 @@ class Running(ClusterRun):
         async def perform(request: Request) -> Response:
             response = await client.perform(request)
             if reactions.is_hopeless and not self.control.stop.is_set():
-                self._context.remarks.problem = reactions.mismatch()
+                self.context.remarks.problem = reactions.mismatch()
                 self.control.stop.set()
             return response
 

@@ -28,6 +28,7 @@ from gong.harness.run.factories.configuration import checked_as
 from gong.harness.run.observations import FinalReads, Healed, Loaded, Observed
 from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.phases.adapter_clients import concurrency_of
+from gong.harness.run.phases.adapter_start import Unfit, fit, read_initially
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
 from gong.harness.testing.loop import LoopThread
@@ -175,7 +176,7 @@ class RunningSystem(ManualFaults):
             tested = await self._prepare(
                 workload, clients=clients, keys=keys, rate=rate, level=consistency
             )
-        self._check_with(workload, tested.workload, consistency)
+        self._check_with(workload, tested.ready.workload, consistency)
         self.run.open_loads += 1
         try:
             async with self._loading(tested, clients):
@@ -194,7 +195,7 @@ class RunningSystem(ManualFaults):
             async with trio.open_nursery() as loading:
                 loading.start_soon(tested.load)
                 if not self._has_active_fault():
-                    await self._warm_up(tested.workload, seen)
+                    await self._warm_up(tested.ready.workload, seen)
                 self._target.barrier, self._target.clients = tested.barrier, clients
                 yield
                 self._target.clients = 0
@@ -257,16 +258,29 @@ class RunningSystem(ManualFaults):
         tested.control.played.keeps_latencies = True
         self._processes = self._processes[concurrency_of(options) :]
         running = set(filter(self.cluster.is_up, self.nodes)) - set(self._paused)
-        if problem := await tested.fit(workload, keys=keys, nodes=sorted(running) or [1]):
+        places = [self.node(node) for node in sorted(running) or [1]]
+        try:
+            ready = await fit(
+                workload,
+                tested.clients,
+                places,
+                tested.results,
+                keys=keys,
+                consistency=options.consistency,
+            )
+        except Unfit as unfit:
             advice = "; begin the load before the fault" if self._has_active_fault() else ""
-            raise NotJudged(f"cannot run the workload: {problem}{advice}")
-        if not self._has_active_fault() and (problem := await tested.read_initially()):
-            raise NotJudged(problem)
-        self.run.client = tested.client
-        asked = dict.fromkeys((*self._loaded.asked, *tested.workload.operations))
+            raise NotJudged(f"cannot run the workload: {unfit}{advice}") from None
+        if not self._has_active_fault():
+            initial = await read_initially(ready.workload, tested.clients, context, topology)
+            if initial.problem:
+                raise NotJudged(initial.problem)
+            ready = replace(ready, initial_reads=initial)
+        self.run.client = ready.client
+        asked = dict.fromkeys((*self._loaded.asked, *ready.workload.operations))
         self._loaded = replace(self._loaded, asked=tuple(asked))
-        load = numbered_from(next(self._first_values), tested.workload.load)
-        tested.workload = replace(tested.workload, load=load)
+        load = numbered_from(next(self._first_values), ready.workload.load)
+        tested.ready = replace(ready, workload=replace(ready.workload, load=load))
         self._loads.append(tested)
         return tested
 

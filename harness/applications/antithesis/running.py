@@ -105,11 +105,11 @@ class TemplateRun(ClusterRun):
 
     async def start(self) -> None:
         """Start all containers; raises StartError."""
-        await start_stack(self.cluster, self._stack, self._context)
+        await start_stack(self.cluster, self._stack, self.context)
 
     async def wait_ready(self) -> str | None:
         """Wait for `setup_complete`, and run the first_ command."""
-        context = self._context
+        context = self.context
         context.progress.phase = "waiting for setup_complete"
         limit_s = self._stack.start_timeout_s
         with trio.move_on_after(limit_s) as waiting:
@@ -130,7 +130,7 @@ class TemplateRun(ClusterRun):
 
     async def load(self) -> None:
         """Run the drivers and the anytime_ commands."""
-        context, options = self._context, self._context.options
+        context, options = self.context, self.context.options
         if self._is_prepared:
             context.progress.count(is_ok=True, is_unknown=False)  # faults wait for a success
             # A singleton may end within moments, so it waits for the first fault.
@@ -153,7 +153,7 @@ class TemplateRun(ClusterRun):
                     workload, load, workers, context, control, recovery=None, paces=False
                 )
             # `check_commands` says which of them never succeeded.
-            self._loaded = replace(self._loaded, asked=())
+            self.results.loaded = replace(self.results.loaded, asked=())
         if options.faults:
             await self.control.stop.wait()
 
@@ -171,7 +171,7 @@ class TemplateRun(ClusterRun):
 
     async def wait_serving(self) -> str | None:
         """Wait until every container is healthy."""
-        return await wait_healthy(self.cluster, self._context, self._topology, self._workload)
+        return await wait_healthy(self.cluster, self.context, self._topology, self._workload)
 
     async def read_finally(self) -> str | None:
         """Run one last command, which may destroy what another one would check."""
@@ -187,9 +187,9 @@ class TemplateRun(ClusterRun):
     async def probe_recovery(self) -> None:
         """Run each driver that has worked once more. A singleton must not run twice."""
         began = trio.current_time()
-        if not self._context.fault_stats.faults or node_down(self.cluster):
+        if not self.context.fault_stats.faults or node_down(self.cluster):
             return
-        self._healed = replace(self._healed, probed=Probed())
+        self.results.healed = replace(self.results.healed, probed=Probed())
         for command in of_kind(self._commands, Kind.PARALLEL, Kind.SERIAL):
             errors: list[str] = []
             nodes = [n for n in command.nodes if not self.cluster.has_finished(self._numbers[n])]
@@ -210,13 +210,15 @@ class TemplateRun(ClusterRun):
                 errors[-1] + after,
                 trio.current_time() - began,
             )
-            self._healed = replace(self._healed, unserved=(*self._healed.unserved, unserved))
+            self.results.healed = replace(
+                self.results.healed, unserved=(*self.results.healed.unserved, unserved)
+            )
 
     def end(self) -> None:
         """Collect the unexpected exits, and the roles to which no container has connected."""
-        remarks = self._context.remarks
+        remarks = self.context.remarks
         ends = collect_ends(self.cluster, self._topology, remarks)
-        self._ends = with_unused_roles(ends, self.cluster, self._stack, remarks)
+        self.results.ends = with_unused_roles(ends, self.cluster, self._stack, remarks)
 
     async def _try_again(self, command: Command, node: str) -> str:
         """Run a command without a record of it or of its assertions. Describe its failure, if any."""
@@ -234,8 +236,8 @@ class TemplateRun(ClusterRun):
         response = await self.control.counted(partial(self._perform, 0, limit_s=limit_s))(request)
         if not isinstance(response, Ok):
             if str(response.error).startswith(TIMED_OUT):
-                self._context.remarks.problem_kind = FindingKind.HUNG_RUN
-            self._context.remarks.add_problems(
+                self.context.remarks.problem_kind = FindingKind.HUNG_RUN
+            self.context.remarks.add_problems(
                 [f"{command.name} did not finish: {response.error}. {remedy_for(response.error)}"]
             )
             return False
@@ -243,7 +245,7 @@ class TemplateRun(ClusterRun):
 
     async def _perform(self, client: int, request: Request, *, limit_s: float = inf) -> Response:
         """Run a command in the container that the request's key names, and record it."""
-        recorder, node, began = self._context.recorder, request.key, trio.current_time()
+        recorder, node, began = self.context.recorder, request.key, trio.current_time()
         [command] = (each for each in self._commands if each.name == request.f)
         call = recorder.invoke(self._process_of[client], request.f, node=node)
         reports = assertions.output_file(OUTPUT / f"{node}.log", launch_of(call.time))
@@ -300,7 +302,7 @@ class TemplateRun(ClusterRun):
                         with suppress(ValueError):  # the program has refused such a request
                             until = trio.current_time() + float(line)
                             cues.quiet_until = max(cues.quiet_until, until)
-                            self._context.recorder.annotate("nemesis", "quiet", float(line))
+                            self.context.recorder.annotate("nemesis", "quiet", float(line))
                     notify()
                     await watch.wait()
 

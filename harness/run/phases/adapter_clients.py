@@ -33,6 +33,7 @@ class Clients:
     ) -> None:
         """Several loads on one cluster start their `processes` apart."""
         self.tracebacks: Final = Tracebacks()
+        self.system: Final = cluster.system
         self._cluster, self._recorder = cluster, context.recorder
         self._processes = processes or range(concurrency_of(context.options))
         workload = context.test.own_workload
@@ -44,7 +45,7 @@ class Clients:
         """Return a client of this node. By default, the clients are spread over the nodes."""
         places = self._cluster.client_places
         client = Client(
-            self._cluster.system,
+            self.system,
             place or places[number % len(places)],
             self._recorder,
             number=self._processes[number],

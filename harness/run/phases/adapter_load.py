@@ -2,20 +2,25 @@
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 
 import trio
 
 from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.final_reads import Service
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.run.observations import Loaded
+from gong.harness.run.phases.adapter_bugs import Bugs
+from gong.harness.run.phases.adapter_start import Ready
 from gong.harness.run.phases.control import LoadControl
 from gong.harness.run.phases.load import play_load, with_write_once_keys, write_load_log
 from gong.harness.run.phases.maintenance import maintaining
+from gong.harness.run.phases.recovery import Recovery
 from gong.harness.run.phases.rehearsal import Rehearsals
 from gong.harness.run.phases.responses import Responses
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import Topology
 from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.workloads import Load, Worker, Workload
 from gong.harness.workloads.custom import CustomLoad
@@ -24,7 +29,66 @@ from gong.harness.workloads.per_client import seeded, with_standbys
 from gong.harness.workloads.transactions import TransactionsLoad
 
 
-def load_for(
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Loading:
+    """A load that has begun. The final reads and the probes continue with its clients."""
+
+    ready: Ready
+    load: Load
+    regulars: Sequence[Client]
+    """The clients that do not only stand by."""
+    responses: Responses
+    control: LoadControl
+    service: Service
+    """What each node has served. Several loads on one cluster share it."""
+
+    @property
+    def workload(self) -> Workload:
+        """The workload as the client runs it."""
+        return self.ready.workload
+
+
+def create_clients(ready: Ready, context: RunContext, topology: Topology) -> list[Client]:
+    """Return the regular clients of the load, and then those that stand by."""
+    count = context.options.clients + topology.standbys(ready.workload, context.options)
+    return [ready.clients.create(number) for number in range(count)]
+
+
+def begin_load(
+    ready: Ready,
+    clients: Sequence[Client],
+    recovery: Recovery,
+    *,
+    cluster: SystemCluster,
+    context: RunContext,
+    topology: Topology,
+    control: LoadControl,
+    service: Service,
+) -> Loading:
+    """Begin to follow the responses of these clients, and generate their load."""
+    workload = ready.workload
+    rehearsals = _rehearsals_of(workload, context, control)
+    responses = Responses(
+        workload,
+        context,
+        recovery=recovery,
+        service=service,
+        sole_writer=cluster.sole_writer,
+        client_type=type(ready.client),
+        bugs=Bugs(cluster, topology, ready.outline, ready.reads, rehearsals),
+        stop=control.stop,
+    )
+    return Loading(
+        ready=ready,
+        load=_load_for(workload, clients, context, control, value_bytes_max=ready.value_bytes_max),
+        regulars=clients[: context.options.clients],
+        responses=responses,
+        control=control,
+        service=service,
+    )
+
+
+def _load_for(
     workload: Workload,
     clients: Sequence[Client],
     context: RunContext,
@@ -52,7 +116,9 @@ def load_for(
     return load
 
 
-def rehearsals_of(fitted: Workload, context: RunContext, control: LoadControl) -> Rehearsals | None:
+def _rehearsals_of(
+    fitted: Workload, context: RunContext, control: LoadControl
+) -> Rehearsals | None:
     """Return what looks for bugs in a user's workload. A pytest test ends its loads itself."""
     own, options = context.test.own_workload, context.options
     if own is None or options.test == PYTEST or options.full_length:
@@ -92,16 +158,11 @@ async def _connect(clients: Sequence[Client], limit_s: float) -> None:
                 connecting.start_soon(connect, client)
 
 
-async def run_load(
-    workload: Workload,
-    load: Load,
-    workers: Sequence[Worker],
-    context: RunContext,
-    control: LoadControl,
-    *,
-    responses: Responses,
-) -> Loaded:
-    """Run the load with workers of `responses`, until it ends or is stopped."""
-    loaded = await play_load(workload, load, workers, context, control, recovery=responses.recovery)
+async def run_load(loading: Loading, workers: Sequence[Worker], context: RunContext) -> Loaded:
+    """Run the load with workers of its `responses`, until it ends or is stopped."""
+    responses, control = loading.responses, loading.control
+    loaded = await play_load(
+        loading.workload, loading.load, workers, context, control, recovery=responses.recovery
+    )
     responses.end_load()
     return replace(loaded, early_answers=responses.early_answers)

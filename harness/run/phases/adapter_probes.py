@@ -11,8 +11,14 @@ from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.phases.adapter_clients import Clients
+from gong.harness.run.phases.adapter_healing import node_down
+from gong.harness.run.phases.adapter_load import Loading
+from gong.harness.run.phases.probes import needs_probes, probe, retry_suspects
+from gong.harness.run.phases.recovery import Recovery
 from gong.harness.run.phases.replica_recovery import rotating
 from gong.harness.run.phases.responses import Responses
+from gong.harness.run.phases.results import Results
+from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.workloads import Worker
 from gong.history import Recorder
@@ -45,6 +51,21 @@ async def open_probers(
     async with closing_all([client for group in groups for client in group]):
         workers = [rotating([*map(responses.probing_worker, group)]) for group in groups]
         yield Probers(workers, [group[0] for group in groups], by_node)
+
+
+def can_probe(loading: Loading, cluster: SystemCluster, context: RunContext) -> bool:
+    """Return whether the load needs probes, and neither a node nor the adapter is broken."""
+    is_needed = needs_probes(loading.responses.recovery, context)
+    return is_needed and not node_down(cluster) and not loading.ready.clients.defects
+
+
+async def send_probes(
+    probers: Probers, recovery: Recovery, context: RunContext, results: Results, patience_s: float
+) -> None:
+    """Continue the load, and then repeat the suspect requests."""
+    workers = probers.workers
+    results.healed = await probe(results.healed, recovery, workers, context, patience_s=patience_s)
+    results.healed = await retry_suspects(results.healed, recovery, workers, probers.by_node)
 
 
 def all_nodes_from(client: int, places: Sequence[Node]) -> Sequence[Node]:

@@ -1,7 +1,7 @@
 """Start an adapter's nodes, fit the workload to its client, and try that client before the load."""
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
 import trio
@@ -9,16 +9,17 @@ from msgspec import structs
 
 from gong.findings import Kind
 from gong.harness.adapters.text_clients import CommandClient, TextClient
-from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.clients import READS, Client, closing_all
 from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.terms import terms_of
 from gong.harness.errors import UnfitWorkload
 from gong.harness.run.checks.mistakes import outline_of
-from gong.harness.run.observations import Progress, Started
+from gong.harness.run.observations import ClientOutline, Loaded, Progress, Started
 from gong.harness.run.phases.adapter_clients import UNUSED_PROCESS, Clients
-from gong.harness.run.phases.client_methods import ClientClasses
+from gong.harness.run.phases.client_methods import ClientClasses, returned_classes
 from gong.harness.run.phases.load import write_once_keys
+from gong.harness.run.phases.results import Results
 from gong.harness.run.phases.value_probe import is_absent, longest_value
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import HEAL_TIMEOUT_S, Topology
@@ -62,6 +63,15 @@ async def start_nodes(cluster: SystemCluster, progress: Progress) -> None:
         progress.note_wait("")
 
 
+async def start_adapter(cluster: SystemCluster, context: RunContext, results: Results) -> None:
+    """Start the nodes of an adapter, unless its client lacks the workload. Raises StartError."""
+    refuse_unfit_workload(context, lambda: returned_classes(cluster.system))
+    try:
+        await start_nodes(cluster, context.progress)
+    finally:
+        results.started = replace(results.started, program=cluster.program)
+
+
 class Unfit(Exception):
     """The workload cannot run, because no client can be created or because it lacks a method."""
 
@@ -74,7 +84,7 @@ class Unfit(Exception):
         """It describes the adapter's client, if one could be created."""
 
 
-class Fitted(NamedTuple):
+class _Fitted(NamedTuple):
     """A workload as an adapter's client runs it."""
 
     workload: Workload
@@ -83,14 +93,14 @@ class Fitted(NamedTuple):
     started: Started
 
 
-async def fit_workload(
+async def _fit_workload(
     workload: Workload | str,
     clients: Clients,
     places: Sequence[Node],
     *,
     keys: int | None,
     consistency: str | None,
-) -> Fitted:
+) -> _Fitted:
     """Fit the workload to the methods of the adapter's client. Raises Unfit.
 
     A secondary may refuse to connect, so each of the nodes is tried.
@@ -108,7 +118,7 @@ async def fit_workload(
             if consistency == "causal" and workload == "kv":
                 # The check must know which write each result came from, which these leave open.
                 methods -= {"cas", "delete", "append"}
-            return Fitted(fitted(workload, methods, keys=keys), made, started)
+            return _Fitted(fitted(workload, methods, keys=keys), made, started)
         except WorkloadError as error:
             raise Unfit(str(error), started, Kind.UNFIT_WORKLOAD) from error
         except trio.TooSlowError as error:
@@ -227,3 +237,70 @@ async def _read_until_error(
     if errors:
         return served, errors[0]
     return served, "" if trying.cancelled_caught else None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Ready:
+    """What the start passes on to the load."""
+
+    workload: Workload
+    """The workload as the client runs it."""
+    clients: Clients
+    client: object
+    """One of the adapter's clients, which is closed."""
+    outline: ClientOutline
+    reads: Collection[str]
+    """The operations that need a result. For a user's workload, only the final check can tell."""
+    value_bytes_max: int | None
+    initial_reads: InitialReads = InitialReads()
+
+
+async def fit(
+    workload: Workload | str,
+    clients: Clients,
+    places: Sequence[Node],
+    results: Results,
+    *,
+    keys: int | None,
+    consistency: str | None,
+) -> Ready:
+    """Fit the workload to a client of one of these nodes, and try nothing else. Raises Unfit."""
+    program = results.started.program
+    try:
+        found = await _fit_workload(workload, clients, places, keys=keys, consistency=consistency)
+    except Unfit as unfit:
+        results.started = replace(unfit.started, program=program)
+        raise
+    results.started = replace(found.started, program=program)
+    results.loaded = Loaded(asked=found.workload.operations)
+    return Ready(
+        workload=found.workload,
+        clients=clients,
+        client=found.client,
+        outline=found.started.client,
+        reads=READS if isinstance(workload, str) else (),
+        value_bytes_max=clients.system.value_bytes_max,
+    )
+
+
+async def get_ready(
+    cluster: SystemCluster,
+    context: RunContext,
+    topology: Topology,
+    clients: Clients,
+    results: Results,
+) -> Ready | str:
+    """Prepare the workload of a run, or return the reason why it cannot run."""
+    options, places = context.options, [cluster.client_places[node - 1] for node in cluster.nodes]
+    workload = context.test.own_workload or options.workload
+    try:
+        ready = await fit(
+            workload, clients, places, results, keys=options.keys, consistency=options.consistency
+        )
+    except Unfit as unfit:
+        context.remarks.problem_kind = unfit.kind
+        return str(unfit)
+    tried = await try_values(cluster, context, ready.workload, ready.client)
+    results.started = replace(results.started, knows_absent=tried.knows_absent)
+    initial = await read_initially(ready.workload, clients, context, topology)
+    return initial.problem or replace(ready, value_bytes_max=tried.bytes_max, initial_reads=initial)

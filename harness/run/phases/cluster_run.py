@@ -8,10 +8,11 @@ from gong.harness.cluster.interface import MAIN
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.interface import ClientBarrier
-from gong.harness.run.observations import Ends, Healed, Loaded, Observed, Started
+from gong.harness.run.observations import Ends, Observed
 from gong.harness.run.phases.control import LoadControl
 from gong.harness.run.phases.final_reader import FinalReader
 from gong.harness.run.phases.leaders import note_replicas, record_shards, recording_leaders
+from gong.harness.run.phases.results import Results
 from gong.harness.run.system_under_test import NodePlace, RunContext
 
 
@@ -21,19 +22,20 @@ class ClusterRun:
     def __init__(self, cluster: SystemCluster, context: RunContext) -> None:
         self.cluster, self.cues = cluster, Cues()
         self.control: Final = LoadControl(context.progress, rate=context.options.rate)
-        self._context = context
-        self._started, self._loaded, self._healed = Started(), Loaded(), Healed()
-        self._reader = FinalReader(self.control, context.random)
-        self._ends = Ends(last_words=cluster.reported, launches=cluster.launches)
+        self.context: Final = context
+        self.reader: Final = FinalReader(self.control, context.random)
+        self.results: Final = Results(
+            ends=Ends(last_words=cluster.reported, launches=cluster.launches)
+        )
 
     def observed(self) -> Observed:
         """Return the results of the phases, as far as they have come."""
         return Observed(
-            start=self._started,
-            load=self._loaded,
-            healing=self._healed,
-            final_reads=self._reader.result,
-            ends=self._ends,
+            start=self.results.started,
+            load=self.results.loaded,
+            healing=self.results.healed,
+            final_reads=self.reader.result,
+            ends=self.results.ends,
         )
 
     @property
@@ -48,10 +50,10 @@ class ClusterRun:
     @asynccontextmanager
     async def watched(self) -> AsyncIterator[None]:
         """Record the changes of leader during the block, and then the shards of its keys."""
-        await note_replicas(self.cluster, self._context)
-        async with recording_leaders(self.cluster, self._context):
+        await note_replicas(self.cluster, self.context)
+        async with recording_leaders(self.cluster, self.context):
             yield
-        await record_shards(self.cluster, self._context)
+        await record_shards(self.cluster, self.context)
 
     def halt(self) -> None:
         """Kill the servers, unless they exist apart from the run."""
