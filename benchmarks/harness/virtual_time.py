@@ -21,9 +21,10 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.tables import add_write_option, table_head, write_table
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.launch import perform
 from gong.harness.run.observations import Observed
-from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
+from gong.harness.run.preparation import PreparedRun
 
 ROOT = Path(__file__).resolve().parents[2]
 SOURCES = Path(__file__).with_name("gossip_nodes")

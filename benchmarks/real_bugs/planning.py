@@ -15,15 +15,16 @@ from benchmarks.real_bugs.catalogue import TESTS
 from benchmarks.real_bugs.opportunities import faults_due, kills
 from gong.harness.cli.run_options import given_by
 from gong.harness.faults.coverage.handover import Handover
+from gong.harness.loading.from_options import load_system, load_test
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning import faults
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.essentials import essential_of, subject_of
 from gong.harness.planning.memory import with_injected
 from gong.harness.run import preparation
 from gong.harness.run.factories.adapter import Adapted
-from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import RunResult
 from gong.harness.run.rows import Due, Row
 from gong.harness.search.rounds.owed import obligations_of

@@ -7,7 +7,6 @@ adapters may import too.
 from typing import TYPE_CHECKING
 
 from gong.packages import submodules_of
-lazy from gong.harness.cluster.in_image import ContainerImage
 lazy from gong.harness.cluster.interface import (
     DEFECTS,
     Node,
@@ -18,6 +17,7 @@ lazy from gong.harness.cluster.interface import (
     search_path,
 )
 lazy from gong.harness.cluster.session import DualMethod
+lazy from gong.harness.containers.declared import ContainerImage
 lazy from gong.harness.errors import StartError
 lazy from gong.history.recording.stamps import set_stamp
 

@@ -21,9 +21,9 @@ lazy from gong.harness.cluster.network.opening import Kind
 lazy from gong.harness.concurrency.interrupts import until_signal
 lazy from gong.harness.conformance.rules import NO_NODES, Finding, examine
 lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.loading.jobs import prepare
 lazy from gong.harness.planning.options import OPTIONS
 lazy from gong.harness.run.factories.adapter import Adapted
-lazy from gong.harness.run.preparation import prepare
 lazy from gong.node.runtime.nursery import bare_errors
 
 _OF_SYSTEM: Final = ("test", "system", "nodes", "network")

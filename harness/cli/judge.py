@@ -18,9 +18,9 @@ lazy from gong.harness.cli import ExitCode
 lazy from gong.harness.errors import InputError, as_input_error
 lazy from gong.harness.formatting.terminal import echo
 lazy from gong.harness.formatting.text import visible
+lazy from gong.harness.loading.from_options import load_system
 lazy from gong.harness.planning.options import PartialOptions, partial_options, validate
 lazy from gong.harness.run.display import summary
-lazy from gong.harness.run.factories.from_options import load_system
 lazy from gong.harness.run.observations import Observed
 lazy from gong.harness.run.preparation import PreparedRun
 lazy from gong.harness.run.result import CODES, VIOLATED, RunResult

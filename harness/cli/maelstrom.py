@@ -23,8 +23,8 @@ lazy from gong.harness.cli.maelstrom_options import read_settings
 lazy from gong.harness.cli.run import announce, perform_and_announce
 lazy from gong.harness.faults.plan import Plan
 lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.loading.jobs import as_replay, prepare
 lazy from gong.harness.run.launch import FinishedRun
-lazy from gong.harness.run.preparation import as_replay, prepare
 lazy from gong.harness.run.stored.directory import RunDirectory
 
 _OF_A_CHECK = (

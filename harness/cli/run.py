@@ -22,11 +22,12 @@ from gong.harness.cli.search import is_search, keep_if_asked, perform_search, se
 lazy from gong.harness.cli import ExitCode
 lazy from gong.harness.cli.conformance import check_conformance
 lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.loading.jobs import prepare_job
 lazy from gong.harness.planning.options import PartialOptions, partial_options
 lazy from gong.harness.run.display import kept_cluster, summary
 lazy from gong.harness.run.job import Job
 lazy from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
-lazy from gong.harness.run.preparation import PreparedRun, prepare_job
+lazy from gong.harness.run.preparation import PreparedRun
 lazy from gong.harness.run.result import RunResult
 lazy from gong.harness.run.stored.replay import project_of, replay_notices
 lazy from gong.harness.run.supervised.inputs import import_path_of

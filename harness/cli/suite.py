@@ -23,10 +23,10 @@ lazy from gong.harness.concurrency.futures import result_of
 lazy from gong.harness.errors import WorkLost, as_input_error
 lazy from gong.harness.formatting.plurals import count_of
 lazy from gong.harness.formatting.terminal import echo
+lazy from gong.harness.loading.jobs import prepare_job
 lazy from gong.harness.overview.page import write_overview
 lazy from gong.harness.report import ReportError
 lazy from gong.harness.run.job import Job
-lazy from gong.harness.run.preparation import prepare_job
 lazy from gong.harness.run.result import CODES
 lazy from gong.harness.stats.comparison import groups_of
 lazy from gong.harness.suite.definition import ALIASES, Cell, read_definition

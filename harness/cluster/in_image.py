@@ -1,70 +1,97 @@
-"""What the core knows about containers: the image of an adapter, and the images that a run chooses.
+"""What a cluster needs of containers, and the images that a run chooses.
 
-`gong.harness.containers` does the work, and is imported only for a system that has an image.
+`gong.harness.containers` implements these interfaces, and is imported only for a system that has an image.
 """
 
-import sys
+from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
-from os import PathLike
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple, Protocol
 
 from gong.harness.cluster.interface import Node, System
-from gong.harness.errors import InputError
-lazy from gong.harness.containers.images import Image, Wanted, find_images, source_of
-lazy from gong.harness.containers.nodes import NodeContainers, mount_containers
 
 OUTPUT: Final = Path("/.gong/output")
 """Where a container writes its assertions. It is the only part of the run's logs that it sees."""
 OUTPUT_SUFFIX: Final = ".output"
-_VERSION: Final = "{version}"
 
 
-class ContainerImage:
-    """The image in which an adapter's `command` runs. Assign it to the adapter's attribute `image`.
+class ServerContainer(Protocol):
+    """The container in which a server runs."""
 
-    Args:
-        name: the image, such as "redis:7". `{version}` in it stands for `node.version`.
-        images: True for Docker or Podman, or a directory of archives and OCI layouts.
-        user: `USER[:GROUP]` of the image, if the command must not run as its default user.
-    """
+    hostname: str
 
-    def __init__(
-        self, name: str, *, images: bool | str | PathLike[str] = True, user: str = ""
-    ) -> None:
-        self.name, self.images, self.user = name, images, str(user)
-        self._base = Path(sys._getframe(1).f_code.co_filename).absolute().parent  # noqa: SLF001
+    @property
+    def health_check(self) -> object:
+        """Its health check, or None."""
 
-    def name_for(self, version: str) -> str:
-        """Return the name of the image that has a version of the server."""
-        return self.name.replace(_VERSION, version)
+    @property
+    def health_problem(self) -> str:
+        """How the latest health check of this launch has failed, or ""."""
 
-    def find(self, versions: Sequence[str]) -> dict[str, Image]:
+    @property
+    def must_be_healthy(self) -> bool:
+        """Whether another service waits for its health check."""
+
+    @property
+    def has_image(self) -> bool:
+        """Whether it has the files of an image instead of those of this machine."""
+
+    @property
+    def runs_as_init(self) -> bool:
+        """Whether its command is process 1."""
+
+    def ignore_health_check(self) -> None:
+        """Treat it as a container without a health check from now on."""
+
+    def default_variables(self) -> dict[str, str]:
+        """Return the variables that it has with an image, unless they are overridden."""
+
+    def write_plan(self, variables: Mapping[str, str]) -> Path:
+        """Return the file from which a keeper launches it with exactly these variables."""
+
+    def output_in(self, logs: Path) -> Path:
+        """Return the directory that it sees at `OUTPUT`."""
+
+
+class Containers(Protocol):
+    """The containers of an adapter's nodes."""
+
+    def instance_for(self, node: Node) -> ServerContainer:
+        """Return the container for the node's next launch, with its mounts. Raises StartError."""
+
+    def stop_signal_for(self, node: Node) -> int:
+        """Return the signal that asks the node's server to stop."""
+
+
+class DeclaredImage(ABC):
+    """The base class of `gong.ContainerImage`."""
+
+    @abstractmethod
+    def find(self, versions: Sequence[str]) -> Mapping[str, Any]:
         """Return the images of all versions, by their names. Raises InputError."""
-        if _VERSION in self.name and not versions:
-            raise InputError(f"the image {self.name} needs the adapter's `versions`")
-        wanted = [Wanted(self.name_for(str(each))) for each in versions or [""]]
-        found = find_images(wanted, source_of(self.images, self._base) or True)
-        for image in found.values():
-            image.account(self.user)
-        return found
+
+    @abstractmethod
+    def _mounted(
+        self, images: Mapping[str, Any], nodes: Sequence[Node], run: Path
+    ) -> AbstractContextManager[Containers]:
+        """Mount the files of each node. `images` is the result of `find`."""
 
 
-def image_of(system: System) -> ContainerImage | None:
+def image_of(system: System) -> DeclaredImage | None:
     """Return the image of an adapter. One that calls `docker run` may use that name for a string."""
     image = getattr(system, "image", None)
-    return image if isinstance(image, ContainerImage) else None
+    return image if isinstance(image, DeclaredImage) else None
 
 
 def open_containers(
-    system: System, images: Mapping[str, Image], nodes: Sequence[Node], run: Path
-) -> AbstractContextManager[NodeContainers | None]:
+    system: System, images: Mapping[str, object], nodes: Sequence[Node], run: Path
+) -> AbstractContextManager[Containers | None]:
     """Mount the files of each node, if the adapter has an image. Raises StartError."""
     if (declared := image_of(system)) is None:
         return nullcontext()
-    return mount_containers(declared, images, nodes, run)
+    return declared._mounted(images, nodes, run)  # noqa: SLF001 - users see the public names
 
 
 class ImageChoice(NamedTuple):

@@ -28,7 +28,7 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
 from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
-from gong.harness.cluster.in_image import open_containers
+from gong.harness.cluster.in_image import Containers, ServerContainer, open_containers
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
 from gong.harness.cluster.leaders import Claims, Leaders, claims_in
 from gong.harness.cluster.leadership import Leadership, wait_leaders
@@ -66,9 +66,6 @@ from gong.harness.errors import NeverHealthy, StartError
 from gong.harness.user_code import raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
-lazy from gong.harness.containers.images import Image
-lazy from gong.harness.containers.instance import Instance
-lazy from gong.harness.containers.nodes import NodeContainers
 
 _SHARDING: Final = ("shard_of", "replicated_shards")
 _ANSWER_TIMEOUT_S: Final = 3.0
@@ -103,7 +100,7 @@ class SystemCluster(Supervisor):
         self.layout = layout_of(system, len(nodes))
         self.ports: Mapping[tuple[int, str], int] = {}
         """The ports allocated so far, by node number and port name."""
-        self.containers: NodeContainers | None = None
+        self.containers: Containers | None = None
         """The containers of an adapter that has an image."""
         self.on_environment: OnEnvironment = lambda _: None
         """It is called with the adapter's variables for a server, before that server starts."""
@@ -277,7 +274,7 @@ class SystemCluster(Supervisor):
             launch, project, logged=server.last_words(), status=server.exit_status()
         )
 
-    def _container(self, node: int) -> Instance | None:
+    def _container(self, node: int) -> ServerContainer | None:
         server = self._members[node].server
         return server.container if isinstance(server, LocalServer) else None
 
@@ -285,7 +282,7 @@ class SystemCluster(Supervisor):
         name, container = self._members[node].name, self._container(node)
         if container and container.health_check:
             return f"the health check of {name}"
-        if container and container.container.image and self.layout.has_port(node):
+        if container and container.has_image and self.layout.has_port(node):
             return f"port {self.places[node - 1].port()} of {name}"
         return f"{name} to be healthy"
 
@@ -297,7 +294,7 @@ class SystemCluster(Supervisor):
             await (self.wait_first_start if is_retried else self.start)(node)
         except NeverHealthy:
             container = self._container(node)
-            if not (container and container.health_problem) or container.container.must_be_healthy:
+            if not (container and container.health_problem) or container.must_be_healthy:
                 raise
             self.start_hints.append(
                 f"{self._members[node].name} was not healthy within "
@@ -743,7 +740,7 @@ async def open_system(
     random: Random,
     network: Network | None = None,
     names: Sequence[str] | None = None,
-    images: Mapping[str, Image] = {},
+    images: Mapping[str, object] = {},
 ) -> AsyncIterator[SystemCluster]:
     """Create a cluster whose `data` and `logs` are under `directory`, without starting it.
 

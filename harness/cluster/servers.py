@@ -27,7 +27,7 @@ from gong.checker.support.user_code import place_of_definition
 from gong.harness.cluster import assertions, fatal_signals, keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks.offsets import Clock
-from gong.harness.cluster.in_image import OUTPUT
+from gong.harness.cluster.in_image import OUTPUT, Containers, ServerContainer
 from gong.harness.cluster.interface import Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
@@ -38,10 +38,6 @@ from gong.harness.errors import StartError
 from gong.harness.user_code import is_users, raised_by
 from gong.harness.virtual.supervisor import is_supervised
 from gong.native_parts import why_missing
-lazy from gong.harness.containers.instance import Instance
-lazy from gong.harness.containers.nodes import NodeContainers
-
-type _Instance = Instance  # a field of that type would import it
 
 STOP_TIMEOUT_S: Final = 5.0
 _LOOK_AGAIN_S: Final = 0.01
@@ -137,14 +133,14 @@ class Launch:
     streams: tuple[int, ...] = ()
     """The descriptors for the standard input and output, which the launch closes."""
     shutdown: Shutdown = field(default_factory=Shutdown)
-    container: _Instance | None = None
+    container: ServerContainer | None = None
 
 
-def container_of(system: System, node: Node) -> Instance | None:
+def container_of(system: System, node: Node) -> ServerContainer | None:
     """Return the container in which a system runs the node's command, if any."""
     # Users' adapters own all names without the prefix.
     declared = getattr(type(system), "_gong_container", None)
-    container: Instance | None = declared(system, node) if declared else None
+    container: ServerContainer | None = declared(system, node) if declared else None
     return container
 
 
@@ -163,7 +159,7 @@ async def launch_of(
     *,
     is_first: bool,
     joins: bool = False,
-    containers: NodeContainers | None = None,
+    containers: Containers | None = None,
     on_environment: OnEnvironment = lambda _: None,
 ) -> Launch:
     """Ask the adapter how to start the node's server; raises StartError."""
@@ -172,8 +168,7 @@ async def launch_of(
     container, shutdown = container_of(system, node), shutdown_of(system, node)
     if containers is not None:
         container = containers.instance_for(node)
-        assert container.container.image is not None
-        shutdown = replace(shutdown, signal=container.container.image.config.stop_signal)
+        shutdown = replace(shutdown, signal=containers.stop_signal_for(node))
     environment = environment_in(container) | given
     if container is None:
         if is_first:
@@ -214,7 +209,7 @@ def under_keeper(
     log: Path,
     *,
     streams: tuple[int, ...] = (),
-    container: Instance | None = None,
+    container: ServerContainer | None = None,
 ) -> tuple[list[str], dict[str, str]]:
     """Return the words and the environment of a keeper that runs a command. Raises StartError."""
     program, *arguments = keeper.command_for(str(log), streams, *command)
@@ -238,7 +233,7 @@ def run_once(
     variables: Mapping[str, str],
     log: Path,
     *,
-    container: Instance | None = None,
+    container: ServerContainer | None = None,
     timeout_s: float,
 ) -> bool:
     """Run a command under a keeper, and return whether it ended in time. Raises StartError."""
@@ -271,7 +266,7 @@ class LocalServer:
         """The wall clock with which the server is launched, if it is not the machine's."""
         self.shutdown = Shutdown()
         """That of the last launch."""
-        self.container: Instance | None = None
+        self.container: ServerContainer | None = None
         self.last_launch: Launch | None = None
         self.has_own_sdk_output = False
         """Whether its adapter sends the assertions to a file that gong does not read."""
@@ -457,11 +452,11 @@ class LocalServer:
             self._keeper = None
 
 
-def environment_in(container: Instance | None) -> dict[str, str]:
+def environment_in(container: ServerContainer | None) -> dict[str, str]:
     """Return the variables that a command has unless its own override them."""
     if container is None:
         return inherited_environment()
-    if container.container.image is None:
+    if not container.has_image:
         return inherited_environment() | {"HOSTNAME": container.hostname}
     return container.default_variables()
 

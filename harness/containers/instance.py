@@ -79,6 +79,16 @@ class Instance:
         return self._view.root
 
     @property
+    def has_image(self) -> bool:
+        """Whether the container has the files of an image instead of those of this machine."""
+        return self.container.image is not None
+
+    @property
+    def must_be_healthy(self) -> bool:
+        """Whether another service waits for the container's health check."""
+        return self.container.must_be_healthy
+
+    @property
     def runs_as_init(self) -> bool:
         """Whether the container's command is process 1."""
         return self.container.follows_main_process and not self.container.has_init

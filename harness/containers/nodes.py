@@ -2,11 +2,10 @@
 
 import os
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from gong.harness.cluster.in_image import ContainerImage
 from gong.harness.cluster.interface import Node
 from gong.harness.containers.container import Bind, Container, File, Mount, Volume
 from gong.harness.containers.images import Image
@@ -21,12 +20,14 @@ class NodeContainers:
 
     def __init__(
         self,
-        declared: ContainerImage,
         images: Mapping[str, Image],
         nodes: Sequence[Node],
         run: Path,
+        *,
+        user: str,
+        name_for: Callable[[str], str],
     ) -> None:
-        self._declared, self._run = declared, run
+        self._images, self._run, self._user, self._name_for = images, run, user, name_for
         self.instances = {
             (node.number, name): Instance(f"{node.name}-{index}", self._container(node, image))
             for node in nodes
@@ -46,13 +47,13 @@ class NodeContainers:
             files=image,
             mounts=mounts,
             directory=str(node.data),
-            account=image.account(self._declared.user),
+            account=image.account(self._user),
             hostname=node.name,
         )
 
     def instance_for(self, node: Node) -> Instance:
         """Return the container for the node's next launch, with its mounts. Raises StartError."""
-        instance = self.instances[node.number, self._declared.name_for(node.version)]
+        instance = self.instances[node.number, self._name_for(node.version)]
         image, account = instance.container.image, instance.container.account
         assert image is not None
         assert account is not None
@@ -65,17 +66,26 @@ class NodeContainers:
         instance.prepare_mounts(place_of, self._run / "logs")
         return instance
 
+    def stop_signal_for(self, node: Node) -> int:
+        """Return the signal that asks the node's server to stop."""
+        return self._images[self._name_for(node.version)].config.stop_signal
+
 
 @contextmanager
 def mount_containers(
-    declared: ContainerImage, images: Mapping[str, Image], nodes: Sequence[Node], run: Path
+    images: Mapping[str, Image],
+    nodes: Sequence[Node],
+    run: Path,
+    *,
+    user: str,
+    name_for: Callable[[str], str],
 ) -> Iterator[NodeContainers]:
-    """Mount the files of each node. Raises StartError."""
+    """Mount the files of each node. `name_for` gives the image of a version. Raises StartError."""
     if not (images and is_sandboxed()):
         raise StartError("an adapter with an image works only with `gong run` and `gong.run`")
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, STORAGE, ignore_errors=True)
-        containers = NodeContainers(declared, images, nodes, run)
+        containers = NodeContainers(images, nodes, run, user=user, name_for=name_for)
         stack.enter_context(mounted([each.create_view() for each in containers.instances.values()]))
         yield containers
 

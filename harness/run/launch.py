@@ -6,9 +6,7 @@
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import nullcontext
 from dataclasses import asdict, dataclass, replace
-from os import PathLike
 from pathlib import Path
-from signal import raise_signal
 from typing import Any
 
 import trio
@@ -31,7 +29,7 @@ from gong.harness.run.display import showing_phase, summary
 from gong.harness.run.job import Job, Reporting
 from gong.harness.run.monitoring import run_monitored
 from gong.harness.run.observations import Observed, Progress
-from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.set_up.reuse import starting_point
@@ -84,42 +82,6 @@ class FinishedRun:
         return summary(RunResult.of(self.result))
 
 
-def run(
-    test: Test,
-    *,
-    out: str | PathLike[str] | None = None,
-    replay: str | PathLike[str] | None = None,
-    **changes: Any,  # noqa: ANN401 - as in `Test`
-) -> FinishedRun:
-    """Perform a test as `gong run` does, and return its result. A violation raises no exception.
-
-    The result has `outcome`, `path`, `assert_passed()` and `result`, the object of `--json`.
-
-    Args:
-        test: the test.
-        out: the directory in which the run directory is created, by default `runs`.
-        replay: a run directory of this test, whose options and faults are repeated.
-        changes: fields of the test to replace, such as `seed=7`.
-
-    Raises:
-        InputError: the test cannot start, for example because its server is not installed.
-    """
-    refuse_misplaced_call("gong.run")
-    changed = replace(test, **changes)
-    job = job_for(test, changed, changes)
-    if out is not None:
-        job = job.with_options(out=Path(out))
-    if replay is not None:
-        job = replace(job, replay=Path(replay))
-    prepared = prepare_job(job, changed)
-    directory, observed = perform(prepared)
-    finished = _conclude(prepared, directory, observed)
-    if observed.remarks.signal is not None:
-        raise_signal(observed.remarks.signal)  # Ctrl-C must also stop the caller, such as pytest
-    RunResult.of(finished.result).require_fit_workload()
-    return finished
-
-
 def refuse_misplaced_call(name: str) -> None:
     """Raise InputError if the function of this name, which performs runs, cannot be called here."""
     if is_loading_a_file():
@@ -162,12 +124,13 @@ def launch(
     directory, observed = perform(run, shows_progress=shows_progress)
     on_check()
     with showing_phase("checking") if shows_progress else nullcontext():
-        return _conclude(run, directory, observed, report=report)
+        return conclude_run(run, directory, observed, report=report)
 
 
-def _conclude(
+def conclude_run(
     run: PreparedRun, directory: RunDirectory, observed: Observed, *, report: Reporting = "always"
 ) -> FinishedRun:
+    """Check a run that has been performed, and store its result."""
     with reporting_full_disk(directory.path):
         return save(directory, judge(run, directory, observed), run.secrets, report=report)
 

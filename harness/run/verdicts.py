@@ -45,7 +45,7 @@ from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.coverage import do_nodes_talk, faults_without_effect
 from gong.harness.run.checks.evidence import evidence_of
 from gong.harness.run.checks.failovers import with_elections
-from gong.harness.run.checks.findings import Checked, EndedRun
+from gong.harness.run.checks.findings import Checked, EndedRun, hints
 from gong.harness.run.checks.history import budget_of, check_run, model_used
 from gong.harness.run.checks.invariants import Routine, SurplusExample
 from gong.harness.run.checks.judged import check_judged
@@ -69,7 +69,7 @@ from gong.harness.timeline.figures import Figures
 from gong.harness.timeline.shard_summaries import shard_summaries
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History, load
-lazy from gong.harness.containers.checks import check_images
+lazy from gong.harness.containers.checks import image_hints
 
 
 def judge(
@@ -206,7 +206,7 @@ def _concluded(run: PreparedRun, ended: EndedRun, bugs: Sequence[Bug]) -> RunRes
     with surviving("find out what the run has tested"):
         if run.system.images:
             is_replay = observed.setting.original is not None
-            found += check_images(run.system.images, is_replay=is_replay)
+            found += hints(image_hints(run.system.images, is_replay=is_replay))
         found += check_judged(ended.history, verdict, known.account)
         found += [*evidence_of(ended, found), *run.system.evidence(ended)]
     found += findings_on(bugs)

@@ -6,8 +6,8 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.loading.jobs import prepare_replay
 from gong.harness.planning.options import PartialOptions
-from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.search.planning import origin_of
 from gong.harness.search.scenario import scenario_of

@@ -14,6 +14,8 @@ from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.exclusions import effects_of
 from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.formatting.terminal import echo
+from gong.harness.loading.from_options import load_system, load_test
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning.constraints import omitted_faults, ruled_out, situations_of
 from gong.harness.planning.faults import registry_for
 from gong.harness.planning.options import (
@@ -26,9 +28,8 @@ from gong.harness.planning.options import (
     without,
 )
 from gong.harness.run.factories.configuration import fault_names, settings_of
-from gong.harness.run.factories.from_options import load_system, load_test
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell

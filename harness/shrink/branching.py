@@ -28,6 +28,7 @@ from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.diagnosis.failure import locate_failure
 from gong.harness.diagnosis.story import Story, origin_of
 from gong.harness.errors import as_input_error
+from gong.harness.loading.jobs import prepare_replay
 from gong.harness.report import ReportError, write_run_report
 from gong.harness.report.explained import (
     BRANCHES,
@@ -37,7 +38,6 @@ from gong.harness.report.explained import (
     Moment,
     window_stories,
 )
-from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import Branch, first_response, read_changes
 from gong.harness.run.stored.directory import RunDirectory

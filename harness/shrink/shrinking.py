@@ -18,7 +18,8 @@ from gong.harness.diagnosis.next_step import to_check, to_shrink_again
 from gong.harness.errors import InputError
 from gong.harness.faults.when import is_standing
 from gong.harness.formatting.text import visible
-from gong.harness.run.preparation import PreparedRun, prepare_replay
+from gong.harness.loading.jobs import prepare_replay
+from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored.replay import replay_notices
 from gong.harness.shrink.attempts import perform, read_failure
 from gong.harness.shrink.candidates import Candidate, size_of

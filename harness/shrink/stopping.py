@@ -12,8 +12,9 @@ from typing import Final
 from gong.harness.diagnosis.story import origin_of
 from gong.harness.errors import InputError, WorkLost
 from gong.harness.formatting.text import visible
+from gong.harness.loading.jobs import prepare_replay
 from gong.harness.run.launch import perform
-from gong.harness.run.preparation import PreparedRun, prepare_replay
+from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.attempts import read_history
 from gong.harness.shrink.replays import require_virtual_time, same_schedule_until

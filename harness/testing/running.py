@@ -23,7 +23,7 @@ from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
 from gong.harness.concurrency.own_pauses import counting_pauses, loop_gaps, skipping_pauses
 from gong.harness.concurrency.waiting import until
-from gong.harness.run.factories.assembly import topology_of
+from gong.harness.loading.kinds import topology_of
 from gong.harness.run.factories.configuration import checked_as
 from gong.harness.run.observations import FinalReads, Healed, Loaded, Observed
 from gong.harness.run.phases.adapter import AdapterRun

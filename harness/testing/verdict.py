@@ -17,12 +17,14 @@ from gong.findings import Kind
 from gong.harness.cluster.fatal_signals import read_fatal_signals
 from gong.harness.cluster.interface import System
 from gong.harness.faults.injected import Injected
+from gong.harness.loading.jobs import prepare
+from gong.harness.loading.kinds import topology_of
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.mistakes import find_mistake, outline_of
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.launch import FinishedRun, save
 from gong.harness.run.observations import Observed, Progress, Remarks
-from gong.harness.run.preparation import PreparedRun, prepare
+from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.user_tests.definition import Test
@@ -49,7 +51,8 @@ class _ByHand(Adapted):
 
     def __init__(self, test: Test) -> None:
         assert isinstance(test.system, System)
-        super().__init__(test, test.system)  # the test may look at the adapter, so it is not copied
+        # The test may look at the adapter, so it is not copied.
+        super().__init__(test, test.system, topology_of(test.system))
 
     def configure(self, given: PartialOptions) -> RunOptions:
         return replace(super().configure(given), workload="pytest", write_once_keys=None)

@@ -32,9 +32,9 @@ from gong.harness.concurrency.quick_exit import quick_exit
 from gong.harness.exit_codes import ExitCode, exit_code_of
 from gong.harness.files.scratch import in_use, remove_if_abandoned
 from gong.harness.formatting.terminal import echo
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.run.job import Job
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare_job
 from gong.harness.run.stored.replay import project_of
 from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.workers.local import CHECKING

@@ -69,7 +69,8 @@ lazy from gong.harness.cluster.http_responses import HttpError as HttpError
 lazy from gong.harness.errors import InputError as InputError
 lazy from gong.harness.faults.fault import Fault as Fault
 lazy from gong.harness.faults.when import When as When
-lazy from gong.harness.run.launch import FinishedRun as FinishedRun, run as run
+lazy from gong.harness.loading.function import run as run
+lazy from gong.harness.run.launch import FinishedRun as FinishedRun
 lazy from gong.harness.run.user_tests.definition import Test as Test
 lazy from gong.harness.search.from_python import search as search
 lazy from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate

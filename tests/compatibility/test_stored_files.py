@@ -13,9 +13,9 @@ from gong.harness.cluster.assertions import read_assertions
 from gong.harness.cluster.calls.journal import StoredCalls
 from gong.harness.files.log_times import read_arrivals
 from gong.harness.files.stored_json import read_json
+from gong.harness.loading.jobs import prepare_replay
 from gong.harness.report.explained import Branching
 from gong.harness.report.linearization import Linearization
-from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.stored.changes import Changes, Sent
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import Inputs

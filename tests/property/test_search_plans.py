@@ -8,10 +8,10 @@ from hypothesis import HealthCheck, given, settings, strategies as st
 import gong
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import is_left_out
+from gong.harness.loading.from_options import load_system
 from gong.harness.planning.constraints import possible_recipes
 from gong.harness.planning.groups import hits_elections
 from gong.harness.planning.memory import by_subject
-from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.job import Job
 from gong.harness.search.planning import try_out
 from tests.support.harness.planned_searches import kinds_in_time, planned_search, recipe

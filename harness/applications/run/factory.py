@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from gong.findings import Finding, Kind as FindingKind, Level
 from gong.harness.applications.recipes import FOR_STACKS
+from gong.harness.applications.run.application import Application
 from gong.harness.applications.run.checks import check_refusals, check_roles, check_services
 from gong.harness.applications.run.phases import StackRun
 from gong.harness.applications.stack.given_values import variables_of
@@ -51,7 +52,7 @@ class Stacked(Adapted):
         read_again = adapter._gong_read_again  # noqa: SLF001 - subclasses own all other names
         if read_again and not are_chosen(adapter.images):  # it was defined before the replay began
             adapter = read_again()
-        super().__init__(test, adapter)
+        super().__init__(test, adapter, Application(adapter))
         self.stack = adapter
         self.images = adapter.images
         self.needs_sandbox = adapter.has_containers

@@ -1,4 +1,4 @@
-"""The `SystemFactory` of an adapter, and the choice of the factory that a run's options ask for.
+"""The `SystemFactory` of an adapter, and the steps with which every factory completes its options.
 
-Start with `adapter`. `assembly` chooses the classes that suit a system.
+Start with `adapter`. `gong.harness.loading` chooses the factory that a run's options ask for.
 """

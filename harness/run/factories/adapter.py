@@ -40,7 +40,6 @@ from gong.harness.planning.recipes.servers import FOR_DATABASES
 from gong.harness.run.checks.findings import EndedRun, findings, hints
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
-from gong.harness.run.factories.assembly import topology_of
 from gong.harness.run.factories.configuration import (
     checked_as,
     complete_options,
@@ -52,6 +51,7 @@ from gong.harness.run.observations import Remarks
 from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.phases.adapter_clients import concurrency_of
 from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
+from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 from gong.harness.user_code import is_users
@@ -94,12 +94,12 @@ class Adapted(SystemFactory):
     """Whether gong tries the hosts before the run, and ends the run if one is lost, or if a
     service connects to a server outside the test."""
 
-    def __init__(self, test: Test, adapter: System) -> None:
+    def __init__(self, test: Test, adapter: System, topology: Topology = REPLICAS) -> None:
         super().__init__(test)
         self.adapter = adapter
         self._secrets = Secrets()
         self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
-        self.topology = topology_of(adapter)
+        self.topology = topology
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes
         if image := image_of(adapter):

@@ -11,11 +11,9 @@ from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.planning.options import BUSY_KEYS, TYPES, PartialOptions, RunOptions, validate
-from gong.harness.run.factories.kinds import is_maelstrom_workload
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, model_name
 from gong.harness.workloads import Workload, WorkloadError, find_workload
-from gong.harness.workloads.catalogue import WORKLOADS
 from gong.harness.workloads.custom import model_of
 from gong.harness.workloads.write_once import WRITE_ONCE_WORKLOADS, count_for
 
@@ -37,12 +35,6 @@ def complete_options(
             options = replace(options, extends_load=True)
         if "fault_interval_s" not in given:
             options = replace(options, awaits_failovers=True)
-    is_known = test.own_workload or options.workload in WORKLOADS
-    if not is_known and is_maelstrom_workload(options.workload):
-        raise InputError(
-            f"--workload: {options.workload} is a workload of Maelstrom; run it with "
-            f"`gong maelstrom test -w {options.workload} --bin PROGRAM`"
-        )
     with as_input_error(WorkloadError, CheckerError, where="--workload"):
         model = model_of(test.own_workload or find_workload(options.workload))
     # Only the adapter knows which settings are valid, and how it spells an isolation level.

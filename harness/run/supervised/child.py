@@ -8,6 +8,7 @@ that differs between a run and its replay.
 import json
 import os
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import date
 from functools import partial
@@ -23,20 +24,25 @@ from gong.harness.concurrency.waiting import move_on_when
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.files.full_disk import full_disk_error
-from gong.harness.planning.options import RunOptions
-from gong.harness.run.factories.from_options import load_system
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.job import RunSpec
 from gong.harness.run.observations import Observed, Progress, Remarks
 from gong.harness.run.preparation import PreparedRun, bind
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored import observations
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.system_under_test import SystemFactory
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import unpickled_test
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
 from gong.harness.virtual.usage import create_mark
 from gong.node.runtime.descriptors import raise_limit
 
+type _Load = Callable[[PartialOptions, Test | None], tuple[SystemFactory, PartialOptions]]
+
+PROGRAM: Final = "gong.harness.loading.child"
+"""The module whose `main` the process runs. It knows every kind of system."""
 _DIRECTORY: Final = RunDirectory(MOUNT_POINT)
 FOLDER: Final = _DIRECTORY.virtual_inputs.parent.name
 """The folder of a run directory that has the inputs and the following files."""
@@ -118,7 +124,7 @@ def _pass_on_secrets(folder: Path, secrets: list[str]) -> None:
         file.write(f"{json.dumps(secrets)}\n")
 
 
-def _bind(folder: Path) -> PreparedRun:
+def _bind(folder: Path, load_system: _Load) -> PreparedRun:
     inputs = msgspec.json.decode(
         _DIRECTORY.virtual_inputs.read_bytes(), type=Inputs, dec_hook=lambda kind, text: kind(text)
     )
@@ -162,22 +168,22 @@ async def _run(run: PreparedRun, folder: Path) -> Observed:
     return observed
 
 
-def main() -> None:
+def perform(load_system: _Load) -> None:
     """Perform the run whose directory is at `MOUNT_POINT`."""
     try:
-        _perform()
+        _perform(load_system)
     except Exception as error:
         if not full_disk_error(error):
             raise
         quick_exit(1)  # the parent finds the disk full too, and reports that
 
 
-def _perform() -> None:
+def _perform(load_system: _Load) -> None:
     raise_limit()
     create_mark()
     folder = MOUNT_POINT / FOLDER
     try:
-        run = _bind(folder)
+        run = _bind(folder, load_system)
     except InputError as why:
         where = "virtual time" if is_supervised() else "its own namespaces"
         observed = Observed(remarks=Remarks(f"the run cannot start in {where}: {why}"))

@@ -42,7 +42,7 @@ def preloaded_runner(run: PreparedRun) -> AbstractContextManager[Program]:
     used = {kind.__module__ for part in parts for kind in type(part).__mro__}
     if run.system.images:
         used.add("gong.harness.containers.nodes")
-    modules = [child.__name__, *sorted(name for name in used if name.startswith("gong."))]
+    modules = [child.PROGRAM, *sorted(name for name in used if name.startswith("gong."))]
     return preloaded(
         modules,
         name="runner, with the clients and the adapter",

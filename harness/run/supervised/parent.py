@@ -163,7 +163,7 @@ async def run_in_sandbox(
     directory.virtual_inputs.write_bytes(inputs_of(run, supervisor.next_date()))
     if test is not None:
         (folder / child.TEST).write_bytes(test)
-    program = f"import {child.__name__} as child; child.main()"
+    program = f"import {child.PROGRAM} as child; child.main()"
     start = partial(
         supervisor.start_in_real_time, supervisor.python_command(program, name="runner")
     )

@@ -12,7 +12,7 @@ from gong.harness.planning.variation import VariedSystem
 from gong.harness.search.rounds.obligation import Measure, Obligation
 from gong.harness.search.rounds.possibilities import Possibilities
 from gong.harness.search.rounds.servers import of_servers
-lazy from gong.harness.applications.rounds import of_stacks
+lazy from gong.harness.search.rounds.stacks import of_stacks
 
 
 def obligations_of(given: PartialOptions, system: VariedSystem) -> list[Obligation]:

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 
 from benchmarks.scoreboard import adapter
 from gong.harness.faults.plan import PlannedFault
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare
 
 pytestmark = pytest.mark.process
 

@@ -3,9 +3,9 @@
 import pytest
 
 from gong.harness.faults.plan import PlannedFault, Step
+from gong.harness.loading.jobs import prepare, prepare_job, prepare_replay
 from gong.harness.run.job import Allowance, Job
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_job, prepare_replay
 from gong.harness.shrink.shrinking import shrink
 from gong.harness.virtual.supervisor import why_not
 from gong.harness.workers.budget import Budget

@@ -9,8 +9,8 @@ import pytest
 
 from benchmarks.scoreboard.hashicorp import adapter
 from gong.harness.faults.exclusions import effects_of
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import gong
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.launch import perform
-from gong.harness.run.preparation import prepare
 from gong.harness.virtual.supervisor import why_not
 from gong.history import load
 from tests.support.needed import is_missing

@@ -4,8 +4,8 @@ import pytest
 
 from benchmarks.scoreboard import adapter, probes
 from gong.harness.faults.plan import PlannedFault, Step
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing
 from tests.support.paths import ROOT

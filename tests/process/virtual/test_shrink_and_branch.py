@@ -12,8 +12,8 @@ import pytest
 
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.faults.plan import Moment, PlannedFault, Step
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare
 from gong.harness.virtual import supervisor
 from gong.history import load
 from tests.support.command_line import caller

@@ -7,8 +7,8 @@ import pytest
 
 from gong.harness.faults.coverage.crashes import POINT_FAULTS
 from gong.harness.faults.coverage.handover import Focus, Handover
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.virtual.supervisor import why_not
 from tests.support.harness.disks import need_disks
 from tests.support.needed import is_missing

@@ -6,8 +6,8 @@ from benchmarks.scoreboard import adapter
 from gong.harness.cluster.disk import mount
 from gong.harness.faults.coverage.handover import Handover
 from gong.harness.faults.plan import PlannedFault, Step
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.shrink.shrinking import shrink
 from gong.harness.virtual.supervisor import why_not
 from gong.harness.workers.budget import Budget

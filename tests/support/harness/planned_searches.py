@@ -8,13 +8,14 @@ from msgspec.structs import replace
 
 import gong
 from gong.harness.faults.coverage.handover import Handover
+from gong.harness.loading.from_options import load_system
+from gong.harness.loading.jobs import prepare, prepare_job
 from gong.harness.planning import variation
 from gong.harness.planning.costs import Costs
 from gong.harness.planning.essentials import essential_of, subject_of
 from gong.harness.planning.memory import NAMED, RECIPE, by_subject, recipe_of, with_injected
-from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import PreparedRun, prepare, prepare_job
+from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import RunResult, VirtualTime
 from gong.harness.run.rows import Due, Row
 from gong.harness.search.rounds.owed import obligations_of

@@ -9,8 +9,8 @@ import pytest
 import gong
 from gong.harness.adapters import etcd
 from gong.harness.faults.plan import PlannedFault
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare
 from tests.support.needed import is_missing
 from tests.support.paths import ROOT
 

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from gong.harness.faults.plan import PlannedFault
+from gong.harness.loading.jobs import prepare_replay
 from gong.harness.maelstrom import running
 from gong.harness.run.phases import load as load_phase
-from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.workloads import limit
 from tests.support.command_line import caller

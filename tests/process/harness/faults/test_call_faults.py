@@ -7,9 +7,9 @@ import pytest
 
 import gong
 from gong.harness.faults.plan import CallFault, PlannedFault
+from gong.harness.loading.jobs import prepare, prepare_job, prepare_replay
 from gong.harness.run.job import Job
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_job, prepare_replay
 from gong.harness.search.scenario import Attempt, scenario_of
 from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import why_not

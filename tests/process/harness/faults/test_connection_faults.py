@@ -5,8 +5,8 @@ import sys
 import pytest
 
 import gong
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing
 from tests.support.programs import job_queue

@@ -12,8 +12,8 @@ import gong
 from gong.harness.cli.shrink import summary
 from gong.harness.cluster.disk.mount import open_disks
 from gong.harness.faults.plan import Crash, PlannedFault
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_replay
 from tests.support.harness.disks import need_disks
 from tests.support.programs import snapshot_store
 

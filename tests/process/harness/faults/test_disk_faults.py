@@ -13,7 +13,7 @@ import pytest
 from gong.harness.cluster.disk import mount
 from gong.harness.cluster.disk.mount import DiskError, open_disks
 from gong.harness.errors import InputError
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 from tests.support.harness.disks import need_disks
 from tests.support.processes import background, gong, processes_naming, wait_until
 from tests.support.programs import small_store

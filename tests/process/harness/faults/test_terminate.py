@@ -6,8 +6,8 @@ import gong
 from gong.harness.adapters import redis_single
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import PlannedFault
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process

@@ -22,7 +22,7 @@ from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.keeper import children_of
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.stored.replay import restated
 from gong.harness.run.user_tests.pickling import pickled_test
 from gong.harness.run.user_tests.references import UNNAMED

@@ -10,8 +10,8 @@ import trio
 
 import gong
 from gong.harness import cli
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.facts import why_facts_are_unused
-from gong.harness.run.preparation import prepare
 from gong.harness.testing.recording import SharedRecording
 
 LINES = [

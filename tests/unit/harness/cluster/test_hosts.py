@@ -19,7 +19,7 @@ from gong.harness.cluster.hosts.transport import HostName, Prefix, Ssh, parse_ho
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import open_system
 from gong.harness.errors import InputError, StartError
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 
 HERE = "env HOST={host}"
 AWKWARD = 'it\'s a "$(touch injected)" `x`; * \\ é\n-n'

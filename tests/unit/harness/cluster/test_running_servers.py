@@ -9,7 +9,7 @@ from gong.harness.adapters import System
 from gong.harness.cluster.clients import Client
 from gong.harness.cluster.nodes import open_system
 from gong.harness.errors import InputError
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 from gong.harness.workloads import Request
 from gong.history import Recorder
 

@@ -4,8 +4,8 @@ import pytest
 
 import gong
 from gong.harness.errors import InputError
+from gong.harness.loading.jobs import prepare
 from gong.harness.planning.memory import recipe_of
-from gong.harness.run.preparation import prepare
 
 
 class Client(gong.StackClient):

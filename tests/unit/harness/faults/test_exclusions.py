@@ -14,7 +14,7 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.moments.watch import FILE
 from gong.harness.faults.plan import Step
 from gong.harness.faults.selection import requested
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 from tests.support.harness.fault_schedule import Cluster, Run, fault
 from tests.support.harness.varied_systems import STACK, capable_machine
 

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from gong.harness.cli import maelstrom
 from gong.harness.errors import InputError
+from gong.harness.loading.jobs import prepare_replay
 from gong.harness.maelstrom.episodes import plan_faults
 from gong.harness.maelstrom.protocol.settings import Settings
 from gong.harness.maelstrom.protocol.topologies import TOPOLOGIES, topology
-from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from tests.support.command_line import caller
 

@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from gong.harness.errors import InputError
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import Declaring, capable_machine
 

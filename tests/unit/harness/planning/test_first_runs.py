@@ -7,11 +7,11 @@ import pytest
 
 import gong
 from gong.harness.cluster.network.interface import Ability
+from gong.harness.loading.jobs import prepare, prepare_job
 from gong.harness.planning.costs import Costs, Load, Usage, costs_of
 from gong.harness.planning.memory import Assignment, Experience
 from gong.harness.run.display import summary
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare, prepare_job
 from gong.harness.run.stored.replay import restated
 from tests.support.harness.planned_searches import USUAL, planned_search, usual_cpu_s
 from tests.support.harness.varied_systems import (

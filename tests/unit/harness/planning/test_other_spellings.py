@@ -8,7 +8,7 @@ import pytest
 import gong
 from gong.harness.adapters import sqlite
 from gong.harness.cli.run_options import given_by
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.inputs import inputs_of
 from gong.harness.search.scenario import Scenario

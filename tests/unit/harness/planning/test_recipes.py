@@ -6,10 +6,10 @@ import pytest
 
 import gong
 from gong.harness.faults.plan import PlannedFault
+from gong.harness.loading.jobs import prepare
 from gong.harness.planning.memory import untried_note
 from gong.harness.planning.recipe import Recipe, Repertoire, only
 from gong.harness.run.factories import adapter
-from gong.harness.run.preparation import prepare
 from gong.harness.run.stored.replay import restated
 from tests.support.harness.planned_searches import planned_search, recipe
 from tests.support.harness.varied_systems import Server, capable_machine

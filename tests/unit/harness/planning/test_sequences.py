@@ -10,8 +10,8 @@ import gong
 from gong.harness.errors import InputError
 from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
 from gong.harness.faults.kinds import KINDS
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare
 from gong.harness.search.planning import try_out
 from gong.harness.virtual import supervisor
 from tests.support.harness.planned_searches import planned_search, run_of

@@ -5,8 +5,8 @@ import trio
 
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Crash
+from gong.harness.loading.jobs import prepare
 from gong.harness.planning import faults
-from gong.harness.run.preparation import prepare
 from tests.support.harness.fault_schedule import Cluster, Run, fault
 
 

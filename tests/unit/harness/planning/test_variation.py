@@ -14,10 +14,10 @@ from gong.harness.faults.fault import Need
 from gong.harness.faults.injected import Injected
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS
+from gong.harness.loading.jobs import prepare
 from gong.harness.planning.memory import with_injected
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.coverage import do_nodes_talk
-from gong.harness.run.preparation import prepare
 from gong.harness.run.stored.replay import restated
 from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import (

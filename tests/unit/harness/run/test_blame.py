@@ -13,10 +13,10 @@ import trio
 
 import gong
 from gong.harness.errors import InputError
+from gong.harness.loading.jobs import prepare
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.job import Allowance
 from gong.harness.run.observations import Progress
-from gong.harness.run.preparation import prepare
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.verdicts import judge

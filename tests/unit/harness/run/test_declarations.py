@@ -7,9 +7,9 @@ import pytest
 
 import gong
 from gong.harness.errors import InputError
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.declarations import patterns_in
 from gong.harness.run.failure_names import NAMES
-from gong.harness.run.preparation import prepare
 
 CHECKER = Path(gong.checker.__file__).resolve().parent
 

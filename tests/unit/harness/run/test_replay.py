@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError
-from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from tests.support.harness.fake_run import FakeRun, run
 

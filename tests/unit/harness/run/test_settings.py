@@ -4,7 +4,7 @@ import pytest
 
 from gong.harness.adapters import mariadb, postgres
 from gong.harness.errors import InputError
-from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 
 

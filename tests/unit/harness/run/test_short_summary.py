@@ -7,8 +7,8 @@ from msgspec import structs
 
 from gong.findings import Finding
 from gong.harness.formatting.plurals import duration
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.display import summary
-from gong.harness.run.preparation import prepare
 from gong.harness.run.result import Layout, RunResult, Violation
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.client_errors import ErrorGroup

@@ -7,8 +7,8 @@ import pytest
 
 import gong
 from gong.harness.applications.run.factory import Stacked
-from gong.harness.run.factories.assembly import topology_of
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
+from gong.harness.loading.kinds import topology_of
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.fault_context import faults_in_words
 from gong.harness.timeline.faults import faults_of
@@ -18,8 +18,8 @@ from tests.support.paths import ROOT
 HARNESS = ROOT / "harness"
 OF_STACKS = (
     "applications/",
-    "run/factories/assembly.py",
-    "run/factories/kinds.py",
+    "search/rounds/stacks.py",
+    "loading/kinds.py",
     "run/stored/masking.py",  # it lists the names of all stored fields
 )
 QUESTIONS = re.compile(

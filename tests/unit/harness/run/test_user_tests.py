@@ -14,8 +14,8 @@ from gong.harness.cli.run import command, command as run_command
 from gong.harness.errors import InputError
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.selection import never_injected
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.planning.options import OPTIONS, Options
-from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import replay_notices
 from gong.harness.run.user_tests.references import load_reference
@@ -216,6 +216,18 @@ def test_a_workload_that_the_client_lacks_is_an_error_in_the_arguments(made, sta
     assert Path("started").exists() == starts
     with pytest.raises(InputError, match=words):
         run("tickets.py", "--workload", "set")
+
+
+class ShopClient(gong.StackClient):
+    def order(self):
+        self.api.post("/orders")
+
+
+@pytest.mark.slow
+def test_a_stack_is_not_started_for_a_workload_that_its_client_lacks():
+    stack = gong.Stack(api=gong.Service("false {port}"), client=ShopClient)
+    with pytest.raises(InputError, match="kv needs a client with get or read; this one has order"):
+        gong.run(gong.Test(stack, "kv"))
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ import pytest
 
 import gong
 from gong.harness.adapters.settings import Configurable
-from gong.harness.run.preparation import prepare_job
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.run.user_tests.references import load_reference
 from tests.support.programs import small_store
 
@@ -96,7 +96,7 @@ def decided(monkeypatch, tmp_path):
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", [*sys.path])
-    monkeypatch.setattr("gong.harness.run.launch.perform", perform)
+    monkeypatch.setattr("gong.harness.loading.function.perform", perform)
     monkeypatch.setattr("gong.harness.search.running.Search.run", search)
     monkeypatch.setattr("random.SystemRandom.randrange", lambda self, stop: 7)
     return decide

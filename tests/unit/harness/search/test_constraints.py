@@ -11,9 +11,9 @@ import trio
 from gong import Test as Definition
 from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.faults.selection import NO_TIME
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning.memory import with_injected
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.search.planning import try_out
 from tests.support.harness import varied_systems

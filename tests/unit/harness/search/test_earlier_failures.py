@@ -15,9 +15,9 @@ from trio.testing import MockClock
 import gong as package
 from gong.harness.diagnosis.recurrence import Recurrence
 from gong.harness.faults.plan import Moment, PlannedFault, Step
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.changes import CHANGES, Changes, Sent
 from gong.harness.run.stored.directory import RunDirectory

@@ -6,7 +6,7 @@ import pytest
 import trio
 from msgspec.structs import replace
 
-from gong.harness.run.preparation import prepare_job
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.run.rows import Due, Row
 from tests.support.harness import varied_systems
 from tests.support.harness.planned_searches import kinds_in_time, planned_search, result_of

@@ -6,8 +6,8 @@ import pytest
 
 from gong.harness.cluster.disk import mount
 from gong.harness.cluster.network import namespaces
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning import faults
-from gong.harness.run.preparation import prepare_job
 from tests.support.harness import varied_systems
 from tests.support.harness.planned_searches import ESSENTIALS, result_of
 from tests.support.harness.varied_systems import capable_machine

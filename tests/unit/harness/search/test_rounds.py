@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from gong import Test as Definition, search
 from gong.harness.errors import InputError
 from gong.harness.faults.coverage.handover import Focus, Handover
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning.memory import Assignment
-from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult, VirtualTime
 from gong.harness.search.rounds.obligation import Measure, Obligation, Shape
 from gong.harness.search.rounds.schedule import Rounds

@@ -13,8 +13,8 @@ import trio
 from gong.findings import Kind
 from gong.harness.faults.obstacle import Obstacle, advised
 from gong.harness.files.scratch import in_use
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.checks.calls import rows_of_calls
-from gong.harness.run.preparation import prepare
 from gong.harness.run.result import RunResult
 from gong.harness.run.rows import Due, Row
 from gong.harness.search.tally import Tally

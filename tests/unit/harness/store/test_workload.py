@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.store.bursts import in_bursts
 from gong.harness.store.requests import ListingClient

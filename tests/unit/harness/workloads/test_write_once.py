@@ -5,8 +5,8 @@ from random import Random
 import pytest
 
 import gong
+from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.workloads import Request, find_workload
 from gong.harness.workloads.load import Answered, Context

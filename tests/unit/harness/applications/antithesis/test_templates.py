@@ -15,8 +15,8 @@ from gong.harness.applications.antithesis.load import Pace, load_of
 from gong.harness.applications.antithesis.system import _Peers
 from gong.harness.cluster import assertions
 from gong.harness.faults.kinds import KINDS
+from gong.harness.loading.jobs import prepare
 from gong.harness.planning.options import RunOptions
-from gong.harness.run.preparation import prepare
 from gong.harness.virtual.supervisor import why_no_sandbox
 from gong.harness.workloads import Gate, play
 from gong.history import Ok

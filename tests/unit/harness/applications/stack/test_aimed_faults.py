@@ -9,8 +9,8 @@ import gong
 from gong.harness.applications.run.application import Application
 from gong.harness.faults.aimed import aimed, confined_needs
 from gong.harness.faults.fault import Need
+from gong.harness.loading.jobs import prepare
 from gong.harness.planning.faults import registry_for
-from gong.harness.run.preparation import prepare
 from tests.support.pages import blocks, read
 
 STACK = gong.Stack(

@@ -4,7 +4,7 @@ import pytest
 
 import gong
 from gong.harness.errors import InputError
-from gong.harness.run.preparation import prepare
+from gong.harness.loading.jobs import prepare
 from tests.support.harness.planned_searches import planned_search
 
 STACK = gong.Stack(db=gong.Service("db {port}"), api=gong.Service("api {port} {db.url}"))

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from gong.harness.loading.jobs import prepare
 from gong.harness.run.display import summary
-from gong.harness.run.preparation import prepare
 from gong.harness.run.stored.replay import restated
 from gong.harness.stats.limits import judge
 from gong.harness.stats.sources import Source

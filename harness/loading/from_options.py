@@ -8,15 +8,15 @@ from gong.checker import Model
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault
-from gong.harness.planning.options import PartialOptions
-from gong.harness.planning.situation import is_transactional
-from gong.harness.run.factories.configuration import fault_names
-from gong.harness.run.factories.images import images_chosen_by
-from gong.harness.run.factories.kinds import (
+from gong.harness.loading.kinds import (
     factory_for,
     is_maelstrom_workload,
     test_of_compose_file,
 )
+from gong.harness.planning.options import PartialOptions
+from gong.harness.planning.situation import is_transactional
+from gong.harness.run.factories.configuration import fault_names
+from gong.harness.run.factories.images import images_chosen_by
 from gong.harness.run.job import Job
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.system_under_test import SystemFactory
