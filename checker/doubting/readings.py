@@ -48,6 +48,13 @@ def of_readings(case: Case, history: History, verdict: Verdict) -> Iterator[Find
         yield from filter(None, [doubt])
 
 
+def other_readings(case: Case) -> Iterator[Reading]:
+    """Yield the readings of `of_readings`, for a caller that has its own way to judge them."""
+    if not isinstance(case.model, GuaranteeModel):
+        for readings in (_with_keys_as_text, _with_owners, _with_absences):
+            yield from readings(case, case.history)
+
+
 def _consequence(verdict: Verdict, case: Case) -> str:
     if isinstance(verdict, Undecided):
         return f"gong cannot check the history ({verdict.reason})"

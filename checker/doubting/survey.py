@@ -70,11 +70,11 @@ def _doubts(case: Case, verdict: Verdict) -> Iterator[Finding]:
     yield from (unsuccessful := [*coverage.without_success(history, model)])
     yield from recording.of_calls(case, history)
     yield from of_unrecorded_calls(case, verdict)
+    yield from recording.of_keys(history, model)
+    yield from recording.of_times(history)
     if isinstance(verdict, NotLinearizable | Invalid):
         return
     yield from readings.of_readings(case, history, verdict)
-    yield from recording.of_keys(history, model)
-    yield from recording.of_times(history)
     empty = None
     if not is_built_in(model):
         yield from own_models.unchecked_results(history, model)

@@ -6,7 +6,7 @@ from typing import Final, Self
 
 lazy from gong.checker.doubting.survey import doubts_in, with_valid_history
 lazy from gong.checker.known.names import declaration_for_check
-lazy from gong.checker.known.violations import accepted_violations
+lazy from gong.checker.known.violations import accepted_violations, doubts_behind
 lazy from gong.checker.model import Model
 lazy from gong.checker.pipeline import questioning
 lazy from gong.checker.stages.case import Case
@@ -50,7 +50,10 @@ class Declared:
         if isinstance(verdict, NotLinearizable | Invalid) and self.declarations:
             violations, verdict = accepted_violations(case, verdict, self.declarations)
             is_failed = not violations
-        remaining, known = self.sorted_out(doubts_in(case, verdict, only_invalidating=is_failed))
+        doubts = doubts_in(case, verdict, only_invalidating=is_failed)
+        if violations:
+            doubts += doubts_behind(case, self.declarations)
+        remaining, known = self.sorted_out(doubts)
         known = () if is_failed else (*violations, *known)
         if not remaining:
             return replace(verdict, known_failures=known) if known else verdict

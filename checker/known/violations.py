@@ -1,21 +1,25 @@
 """Accept the violation of a check if all anomalies that its history has are declared."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from math import inf
 
 lazy from gong.bugs import has_bugs
+lazy from gong.checker.doubting.readings import other_readings
+lazy from gong.checker.errors import CheckerError
 lazy from gong.checker.explain.explanation import Anomaly
 lazy from gong.checker.follow_up.damage import with_damage
 lazy from gong.checker.follow_up.final_reads import final_reads_of
 lazy from gong.checker.follow_up.lost_writes import Recovery
-lazy from gong.checker.formal import check
+lazy from gong.checker.formal import case_of, check
+lazy from gong.checker.input.reading import Reading
 lazy from gong.checker.known.rest_of_history import RestOfHistory, anomaly
 lazy from gong.checker.model import Model
+lazy from gong.checker.pipeline import finish
 lazy from gong.checker.stages.case import Case
-lazy from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Verdict
+lazy from gong.checker.verdict import Invalid, KnownFailure, NotLinearizable, Undecided, Verdict
 lazy from gong.conclusion import Declaration, declaration_for
-lazy from gong.findings import Finding
+lazy from gong.findings import Finding, Kind
 lazy from gong.history import History
 
 
@@ -47,6 +51,37 @@ def accepted_violations[Violation: NotLinearizable | Invalid](
         name, first = next(iter(known.items()))
         known[name] = replace(first, text=f"{first.text} {unchecked}.")
     return [*known.values()], verdict
+
+
+def doubts_behind(case: Case, declarations: Sequence[Declaration]) -> Iterable[Finding]:
+    """After an accepted violation, doubt the other readings that the declarations do not cover.
+
+    An error such as "not found" may be a lost write, which accepting a stale read must not hide.
+    """
+    doubts: dict[Kind, Finding] = {}
+    for reading in other_readings(case):
+        if (verdict := _unless_accepted(reading, case, declarations)) is not None:
+            doubts.setdefault(reading.kind, Finding.doubt(reading.kind, reading.text(verdict)))
+    return doubts.values()
+
+
+def _unless_accepted(
+    reading: Reading, case: Case, declarations: Sequence[Declaration]
+) -> Verdict | None:
+    """Return the verdict in this reading, or None if it passes with the declarations."""
+    given = case.given
+    history = replace(reading.history, annotations=given.annotations, header=given.header)
+    other = case_of(
+        history, reading.model, budget=case.meter.budget, consistency=case.options.consistency,
+        engine=case.options.engine, trust_stamps=False, effect_within_s=inf,
+    )  # fmt: skip
+    try:
+        verdict = finish(other)
+        if isinstance(verdict, NotLinearizable | Invalid):
+            return None if accepted_violations(other, verdict, declarations)[0] else verdict
+    except CheckerError as why:  # the history itself was accepted, so this is no bad input
+        return Undecided(str(why), doubt=Kind.NOT_CHECKED)
+    return verdict if isinstance(verdict, Undecided) else None
 
 
 def _sightings(verdict: NotLinearizable | Invalid, rest: RestOfHistory) -> Iterator[Finding]:

@@ -51,3 +51,23 @@ def outcome(path, model, script):
 def test_a_write_must_appear_on_some_node_in_the_end(tmp_path, model, before, lost, late):
     assert outcome(tmp_path / "lost.jsonl", model, f"{before}; heal; {lost}") == "failed"
     assert outcome(tmp_path / "late.jsonl", model, f"{before}; heal; {late}") == "passed"
+
+
+@pytest.mark.parametrize(
+    ("key", "is_late", "doubts"),
+    [("y", True, []), ("y", False, ["not found"]), (None, False, ["unclear keys"])],
+)
+def test_an_accepted_stale_read_hides_no_doubt(tmp_path, key, is_late, doubts):
+    path = tmp_path / "history.jsonl"
+    with Recorder(path, count(0, 10**6).__next__, header={"nemesis": []}) as recorder:
+        for f, value in ("put", 1), ("put", 2), ("get", 1), ("get", 2):
+            recorder.ok(recorder.invoke(0, f, value if f == "put" else None, key="x"), value)
+        recorder.ok(recorder.invoke(0, "put", 1, key=key), 1)
+        recorder.mark("heal")
+        if key is not None:
+            recorder.fail(recorder.invoke(0, "get", key=key), "not found")
+        if is_late:
+            recorder.ok(recorder.invoke(0, "get", key=key), 1)
+    verdict = gong.check(gong.load(path), "kv", known_failure="stale read")
+    assert [each.kind for each in getattr(verdict, "doubts", ())] == doubts
+    assert verdict.outcome == ("undecided" if doubts else "passed")
