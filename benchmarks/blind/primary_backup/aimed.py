@@ -77,8 +77,13 @@ class ReconnectAfterVote(_Script):
     """Lets a backup hear its old primary between its vote and the winner's announcement."""
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        if not await cluster.leaders():  # the bug can crash two nodes in turn
+            return
         first, *backups = await succession(cluster)
-        await connect_only(cluster, *backups)
+        async with without_requests(cluster):  # equal logs, but unequal election timers
+            await cut(cluster, (first, backups[0]))
+            await trio.sleep(0.3)
+            await connect_only(cluster, *backups)
         if voter := await wait_logged(cluster, r"voting for .*", *backups, within_s=3):
             backups.remove(voter)
             (winner,) = backups
