@@ -114,15 +114,15 @@ class Workload:
         return Accesses.of_history({"reads": self.reads}, self.operations, self.model)
 
     @property
-    def given_final(self) -> object:
-        """The function that was passed as `final`, or else the load of its reads."""
-        assert isinstance(self.final, partial)
-        return self.final.args[0]
-
-    @property
     def file(self) -> str:
         """The file that defines the workload, for error messages."""
         return str(vars(self)["_file"])
+
+
+def given_final(workload: Workload) -> object:
+    """Return the function that was passed as `final`, or else the load of its reads."""
+    assert isinstance(workload.final, partial)
+    return workload.final.args[0]
 
 
 def _names(reads: object) -> tuple[str, ...]:

@@ -24,7 +24,7 @@ from gong.harness.user_code import assigned_globals, with_place
 from gong.harness.workloads import Request, Workload
 from gong.harness.workloads.custom import lacking_method
 from gong.harness.workloads.order import requests_of
-from gong.harness.workloads.workload import Invariant
+from gong.harness.workloads.workload import Invariant, given_final
 from gong.history import History, HistoryError, Operation, Outcome
 
 _AFTER_RESPONSES: Final = frozenset({1, 4, 16, 64, 256})
@@ -61,8 +61,8 @@ def bugs_in(
     workload: Workload, history: History, methods: Collection[str], keys: tuple[Any, ...]
 ) -> Iterator[str]:
     """Describe the bugs that the beginning of a history shows, in the words of the final check."""
-    requests = [*requests_of(workload.given_final)]
-    if callable(final := workload.given_final):
+    requests = [*requests_of(final := given_final(workload))]
+    if callable(final):
         yield from _bug("the function for the final reads", partial(_list, final, keys, requests))
     for request in requests:
         if problem := lacking_method(request, methods, workload.file):
