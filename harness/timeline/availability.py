@@ -227,7 +227,14 @@ class Service:
         acquires = compress(count(), map("acquire".__eq__, responses.names))
         denied = [place for place in acquires if responses.accesses[place] == Access.READ]
         timings = responses.timings.with_outcome(Outcome.FAILED, denied)
-        periods = self._outages(waits_of(timings, threshold_s=limit_s, end=self.load.end))
+        # A request that an earlier fault has left waiting shows nothing while the clients are idle.
+        calls, waits = (
+            [*timings.calls, inf],
+            waits_of(timings, threshold_s=limit_s, end=self.load.end),
+        )
+        periods = self._outages(
+            [w._replace(start=calls[bisect_left(calls, w.start)]) for w in waits]
+        )
         # `possibly_overlong` has a more exact reason for those periods that are no outages.
         outages = _longer_than(limit_s, self._outages([each.wait for each in self._overall]))
         for period in _longer_than(limit_s, periods):
@@ -407,21 +414,17 @@ class Service:
         own = everything if timings is everything.timings else self._downtimes_of(timings)
         search = OutageSearch(own, everything)
         found = search.periods(gaps, [each for each in wider if each.is_outage])
-        return [self._trimmed(each, timings) for each in found if each.wait.start < self.load.end]
+        return [self._trimmed(each) for each in found if each.wait.start < self.load.end]
 
-    def _trimmed(self, period: Found, timings: Timings) -> Found:
+    def _trimmed(self, period: Found) -> Found:
         """End a period with the load, and begin it with the loss of a leader that follows at once.
 
-        The requests that were in flight at that loss had been waiting, but not for an outage. Nor
-        does a request show one if later requests have overtaken it, as an earlier fault may leave it.
+        The requests that were in flight at that loss had been waiting, but not for an outage.
         """
         (start, end, has_ended), last = period.wait, self.load.end
-        loss, moment = self._losses[bisect_left(self._losses, start)], self.threshold_s * NS_PER_S
-        if loss < min(end, last):
-            calls = timings.calls
-            earlier = range(bisect_left(calls, start - moment), bisect_right(calls, loss - moment))
-            if loss < start + moment or all(timings.returns[p] <= start for p in earlier):
-                start = loss
+        loss = self._losses[bisect_left(self._losses, start)]
+        if loss < min(start + self.threshold_s * NS_PER_S, end, last):
+            start = loss
         wait = Wait(start, min(end, last), has_ended and end <= last)
         return Found(wait, max(period.confirmed_start, start), min(period.confirmed_end, last))
 

@@ -1,7 +1,8 @@
 """Find the outages of a set of requests.
 
 An outage is a period of more than 0.2 s from a request that fails or waits until the next success,
-unless the failure of a few of the serving nodes explains all such requests in it.
+unless the failure of a few of the serving nodes explains all such requests in it. A request that later
+ones have overtaken starts no outage: an earlier fault may have left it waiting while clients are idle.
 
 A period counts as a whole or not at all, because in a real outage the nodes fail and recover one after
 another, so that each of them may seem to be the only one.
@@ -65,12 +66,14 @@ class OutageSearch:
         for gap, unserved in self._unserved_in(gaps):
             if not unserved:
                 continue
-            new = self._first_not_down_before(gap, unserved)
+            last = self._last_served_call(gap)
+            new = next((self._calls[p] for p in unserved if self._down_since(p) >= last), inf)
             found = [*self._parts_of(wider, gap, unserved)]
             if new < inf:
                 confirmed = max(new, self._first_unexplained(unserved))
                 confirmed = min([confirmed, *(each.confirmed_start for each in found)])
-                start = self._calls[unserved[0]] if confirmed < inf else new
+                recent = bisect_left(unserved, last - self._threshold, key=self._calls.__getitem__)
+                start = self._calls[unserved[recent]] if confirmed < inf else new
                 found = [self._found(gap, start, confirmed, unserved)]
             yield from (each for each in found if each.wait.end - each.wait.start > self._threshold)
 
@@ -97,11 +100,11 @@ class OutageSearch:
             return later < 0 or self._returns[later] > time
         return end > time or self._calls[place] >= time
 
-    def _first_not_down_before(self, gap: Wait, unserved: Sequence[int]) -> float:
-        """Return the first call to a node that was not yet down at the last service before a gap."""
-        number = self._served_by(gap.end) - 1
-        last = self._calls[self._served[number]] if number >= 0 else -inf
-        return next((self._calls[p] for p in unserved if self._down_since(p) >= last), inf)
+    def _last_served_call(self, gap: Wait) -> float:
+        """Return the call of the last request that was served before a gap."""
+        # Those that were served after it were called close to its end.
+        before = bisect_left(self._served, bisect_left(self._calls, gap.end - self._threshold))
+        return self._calls[self._served[before - 1]] if before else -inf
 
     def _first_unexplained(self, unserved: Sequence[int]) -> float:
         """Return the first call that the failure of a few of the serving nodes does not explain."""
@@ -137,10 +140,6 @@ class OutageSearch:
             ]
             if waiting:
                 yield self._found(wait, max(gap.start, self._calls[waiting[0]]), confirmed, waiting)
-
-    def _served_by(self, gap_end: float) -> int:
-        """Count the served requests that came before a gap. Later ones were called close to its end."""
-        return bisect_left(self._served, bisect_left(self._calls, gap_end - self._threshold))
 
     def _down_since(self, place: int) -> float:
         """Return since when a request's node was down, for this set or for all requests."""

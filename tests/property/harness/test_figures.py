@@ -114,7 +114,11 @@ class Naive:
             if were_down_before(unserved, start, rows, everything):
                 found += (part for part in parts if part[1] - part[0] > THRESHOLD)
             elif parts or not were_few(unserved, rows, everything):
-                found.append((start, end, right != inf))
+                served = [r.call for r in rows if not is_unserved(r) and r.call < end - THRESHOLD]
+                since = max(served, default=-inf) - THRESHOLD
+                start = max(left, min(row.call for row in unserved if row.call >= since))
+                if end - start > THRESHOLD:
+                    found.append((start, end, right != inf))
         return found
 
     def outages(self, rows, wider=()):

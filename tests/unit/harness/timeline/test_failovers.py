@@ -68,11 +68,32 @@ def with_early_write(path, called):
     return Figures(Timeline(load(path)))
 
 
-@pytest.mark.parametrize(("called", "outage_s"), [(5, 1.1), (14, 1.7)])
+@pytest.mark.parametrize(("called", "outage_s"), [(5, 0.9), (14, 1.7)])
 def test_an_overtaken_write_starts_no_outage_before_the_failover(tmp_path, called, outage_s):
     figures = with_early_write(tmp_path / "history.jsonl", called)
     assert figures.service.failovers[0].seconds == 1.1
     assert figures.by_kind["writes"].outages.longest_s == pytest.approx(outage_s)
+
+
+def test_a_pause_of_the_clients_before_a_kill_is_no_outage(tmp_path):
+    """Two writes hang since an earlier fault. gong holds the clients back from tick 10 to 19."""
+    path, tick = tmp_path / "history.jsonl", 0
+    with Recorder(path, lambda: tick * 10**8) as recorder:
+        hanging = []
+        for tick in range(60):
+            if tick in ANNOTATIONS:
+                recorder.annotate("nemesis", *ANNOTATIONS[tick])
+            elif not (10 <= tick < 19 or 20 < tick < 24):
+                served = recorder.invoke(0, "put", 1, node=f"n{1 + tick % 3}")
+                if tick in (3, 19):
+                    hanging += (recorder.invoke(tick + n, "put", 1, node=f"n{n}") for n in (1, 2))
+                recorder.ok(served, 1)
+        for each in hanging:
+            recorder.info(each, "no answer")
+    service = Figures(Timeline(load(path))).service
+    for outages in (service.outages, service.by_kind["writes"].outages):
+        assert [each.seconds for each in outages.windows] == [pytest.approx(0.4)]
+    assert service.without_success(0.6) is None
 
 
 def test_an_election_after_the_load_is_no_failover(tmp_path):
