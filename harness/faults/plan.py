@@ -4,7 +4,7 @@ A step is a moment, an action, a target and a length. A plan is a list of steps.
 is a strategy, the run adds to it the steps that the strategy has proposed.
 """
 
-from typing import Annotated, Any, Final, Literal, get_args
+from typing import Annotated, Any, Final, Literal, cast, get_args
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import replace
@@ -78,6 +78,27 @@ class Moment(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True
     """Whether in virtual time the wait goes on for `within_s`, even beyond the time limit."""
     skips_empty: bool = False
     """Whether to ignore the responses to polls that found no work."""
+    among: tuple[str, ...] = ()
+    """Several events, each as `SOURCE:POINT`, of which the first to occur ends the wait. The stored step
+    then has that event as its `source` and its `point`."""
+
+    def __post_init__(self) -> None:
+        for event in self.among:
+            source, _, point = event.partition(":")
+            if source not in get_args(Source) or not point:
+                raise ValueError(f"among has the event {event!r}; expected SOURCE:POINT")
+
+    @property
+    def sources(self) -> list[Source]:
+        """The sources of the events that can end the wait."""
+        sources = (cast("Source", each.partition(":")[0]) for each in self.among)
+        return [*dict.fromkeys(sources)] or [self.source]
+
+    def points_of(self, source: Source) -> list[str]:
+        """Return the names of this source's events that end the wait. Without names, any event does."""
+        if not self.among:
+            return [self.point] if self.point else []
+        return [each.partition(":")[2] for each in self.among if each.startswith(f"{source}:")]
 
     @property
     def holds_node(self) -> bool:

@@ -232,7 +232,7 @@ def _parts_of(fault: PlannedFault, kind: Kind, nodes: int) -> Iterator[Fault | N
             raise InputError(f"its target is node {step.target}, but there are {nodes} nodes")
         if step.at:
             checked_pattern(step.at.pattern)
-            yield from SOURCES[step.at.source].needs
+            yield from (need for source in step.at.sources for need in SOURCES[source].needs)
     if fault.steps:
         strategy = instance_of(kind.fault if isinstance(kind, When) else kind)
         if not isinstance(strategy, Strategy):

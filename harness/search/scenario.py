@@ -239,7 +239,7 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
         signature=result.signature,
         options=options,
         seen_s=seen_s,
-        steps=tuple(step.fixed() for step in steps),
+        steps=tuple(_at_same_events(step.fixed()) for step in steps),
         unreached=tuple(sorted({*_goals(steps)} - reached_by(result))),
         on_leader=tuple(step.seed for step in steps if _has_caused(step, on_leader, result)),
         failovers=tuple(
@@ -259,6 +259,15 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
             if state == "failed" or name == FINAL_READS
         ),
     )
+
+
+def _at_same_events(entry: PlannedFault) -> PlannedFault:
+    """Let a step that had several events to choose from wait only for the one that it has had."""
+    steps = (
+        structs.replace(step, at=structs.replace(step.at, among=())) if step.at else step
+        for step in entry.steps or ()
+    )
+    return structs.replace(entry, steps=tuple(steps)) if entry.steps else entry
 
 
 def _begun(plan: Plan, result: RunResult, seen_s: float | None, kinds: Collection[str]) -> Plan:

@@ -217,7 +217,8 @@ class Tally:
         # A long run with one named fault would take the time of all the others.
         is_long = self.starts.are_costly and self.named.had_their_runs
         assignment = self.rounds.start(seed, has_few_runs=is_long) if self.rounds else Assignment()
-        room = self.starts.room(self.rest(elapsed_s)) if is_long else Room()
+        rest = self.rest(elapsed_s)
+        room = self.starts.room(rest) if is_long else Room(rest_s=rest.cpu_s)
         costs = dataclasses.replace(costs_of(self._usages), room=room)
         if costs.has_costly_start(nodes := assignment.nodes or max(self._sizes, default=1)):
             self.planned_s[seed] = nodes * self.starts.node_cpu_s + costs.allowance_s(nodes)

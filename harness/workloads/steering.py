@@ -33,7 +33,7 @@ _DRAWS_MAX: Final = 12
 """The number of requests that are generated in search of one that suits a burst."""
 _LOOK_AGAIN_S: Final = 1.0
 _RECENT_MAX: Final = 500
-_REREAD_KEYS: Final = 40
+_REREAD_KEYS: Final = 15
 """The final reads ask every node, so they repeat only this many of the reads of a drill."""
 
 

@@ -1,6 +1,6 @@
 """Which steps of a storm have led to which kinds of event, so that a later trial can repeat them."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from math import sqrt
 from random import Random
@@ -19,6 +19,7 @@ class Odds(Struct, frozen=True, array_like=True):
     """How one kind of event has fared in the storms of a search."""
 
     seen: int = 0
+    """The number of steps that it has followed."""
     misses: int = 0
     """How often a step has waited for it in vain."""
     is_doubtful: bool = False
@@ -52,10 +53,10 @@ class Causes:
         """Return each cause once."""
         return tuple({id(cause): cause for cause in self._causes.values()}.values())
 
-    def add(self, steps: Sequence[Step], within_s: float, events: Mapping[str, int]) -> None:
-        """Note how often each kind of event has occurred after these steps."""
+    def add(self, steps: Sequence[Step], within_s: float, events: Iterable[str]) -> None:
+        """Note that these kinds of event have occurred after these steps."""
         new = Cause(tuple(steps), round(within_s, 3), {})
-        for signature, count in events.items():
+        for signature in events:
             cause = self._causes.get(signature)
             is_full = cause is None and len(self._causes) >= _EVENTS_MAX
             if is_full or signature in (self.routine or ()):
@@ -63,7 +64,7 @@ class Causes:
             odds = cause.events.pop(signature) if cause else Odds()
             if cause is None or odds.is_doubtful:
                 cause = self._causes[signature] = new
-            cause.events[signature] = Odds(odds.seen + count, odds.misses)
+            cause.events[signature] = Odds(odds.seen + 1, odds.misses)
 
     def note_miss(self, signature: str) -> None:
         """Note that an event has not followed its cause. The next steps that lead to it replace that."""
@@ -71,17 +72,29 @@ class Causes:
         odds = events[signature]
         events[signature] = Odds(odds.seen, odds.misses + 1, is_doubtful=True)
 
+    def rarities(self) -> dict[str, float]:
+        """Return how many times rarer each event is than the most frequent one.
+
+        The events that have first occurred together share that figure. Otherwise one of the many lines
+        that a server logs when it starts would end every wait.
+        """
+        seen = {
+            signature: cause.events[signature].seen for signature, cause in self._causes.items()
+        }
+        most = max(seen.values(), default=0)
+        return {s: most / max(1, seen[s]) / len(self._causes[s].events) for s in seen}
+
     def choose(
-        self, coverage: EventCoverage, source: str, kinds: Collection[str], random: Random
+        self, coverage: EventCoverage, source: str, allows: Callable[[Step], bool], random: Random
     ) -> tuple[str, Cause] | None:
-        """Return an event of this source whose cause has only these kinds of step, if there is one.
+        """Return an event of this source whose cause has only steps that the run `allows`, if there is one.
 
         Rare events with few tries are preferred. The many lines that a server logs when it starts have
         one cause, and must not crowd out the others.
         """
         weights = {}
         for signature, cause in self._causes.items():
-            if signature.startswith(f"{source}:") and all(s.kind in kinds for s in cause.steps):
+            if signature.startswith(f"{source}:") and all(map(allows, cause.steps)):
                 odds = cause.events[signature]
                 weight = coverage.weight(signature, misses=odds.misses)
                 weights[signature] = weight / sqrt(odds.seen * len(cause.events))

@@ -28,7 +28,7 @@ from gong.harness.concurrency.waiting import notify, until
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.drills.drill import Drill
-from gong.harness.faults.drills.storm_aims import AIMS, POWER_CUT, Aim, Aims
+from gong.harness.faults.drills.storm_aims import AIMS, AT_EVENTS, POWER_CUT, Aim, Aims
 from gong.harness.faults.drills.timing import DELAY_MIN_S, heartbeat_s
 from gong.harness.faults.drills.tour import HAND_OVER
 from gong.harness.faults.fault import Actions, Need
@@ -43,7 +43,10 @@ type _Count = Annotated[int, Meta(ge=0, le=1000)]
 type _Size = Annotated[int, Meta(ge=0)]
 
 STEPS: Final = 12
-"""The faults of one trial, including the steps that heal one."""
+"""The faults of a short trial, including the steps that heal one."""
+LENGTHS: Final = (STEPS, 2 * STEPS)
+"""The floods and the reads of a trial cost about twice as much as those faults, so a long trial injects
+more for each CPU second. But its later faults may repair what the earlier ones have damaged."""
 SHAPES: Final = ("partition-one", "partition-half", "partition-bridge", "partition-one-way")
 _OF_LEADERS: Final = {
     "partition-leader": "partition-one",
@@ -80,11 +83,15 @@ _SIZES: Final = ((), VALUE_BYTES, (0, 1000, 16_000, 16_000))
 """The lengths of a trial's values. Long ones reach a limit in bytes with few requests."""
 _KEYS_MAX: Final = 32
 """Each node is asked for all keys of a trial, so its further writes replace or delete values."""
+_AFTER_RETURN_SHARE, _AIMED_SHARE = 0.6, 0.2
+"""The chance that a step waits for rare events if a node has just returned, and otherwise. Most steps
+stay random, because gong may not see the events that matter."""
 _AT_MESSAGE_SHARE: Final = 0.5
-"""The chance of aiming at a numbered message that is about to occur. The shares have not been tuned.
-Most steps stay random, because gong may not see the events that matter."""
-_AFTER_CAUSE_SHARE, _ON_DISK_SHARE = 0.12, 0.5
-"""The chance of repeating the cause of a rare event, and that in a run that sees file operations."""
+"""The chance that such a step also waits for a numbered message, which comes before most rare events."""
+_AFTER_CAUSE_SHARE: Final = 0.06
+"""The chance of repeating the cause of a rare event."""
+_RETURNING_SHARE: Final = 0.6
+"""The chance that a node which has missed a flood returns at once, and a step waits for its catch-up."""
 _EXPOSING_SHARE, _RESTARTING_SHARE = 0.5, 0.1
 """The chance that the leader goes after a follower's fault, and that its followers restart after it."""
 _OTHER_STEPS: Final = ("values", "serve", "heal")
@@ -118,6 +125,27 @@ class Storm(Drill):
         }
         return {**faults, **requests, "heal": self._heal_one, HAND_OVER: self._hand_over}
 
+    def _begin_trial(self, cluster: ClusterControl) -> None:
+        self._cluster = cluster
+        self._cuts: list[Cut] = []
+        self._delays_s: dict[Cut, float] = {}
+        self._down: list[int] = []
+        self._paused: list[int] = []
+        self._starting: list[int] = []
+        self._starts: dict[int, trio.CancelScope] = {}
+        """The wait for the health of each node that has been started alone."""
+        self._started_by = -inf
+        """A step that waits for the starting nodes does so until this time."""
+        self._replaced: list[int] = []
+        self._present: Sequence[int] | None = cluster.nodes
+        """The nodes that were viable after the last change, or None once the walk has ended."""
+        self._returns, self._has_returned = 0, False
+        """How often a node has returned, and whether one did so in the last step."""
+        self._aims = Aims(cluster)
+        self._sizes: Sequence[int] = ()
+        self._has_stalled = False
+        self._leader = self._former = self._reader = cluster.nodes[0]
+
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step]:
         """Propose each step in view of the faults that are in place."""
         allowed = _allowed(cluster, cluster.stats.storm_kinds or self.usual_kinds())
@@ -141,7 +169,9 @@ class Storm(Drill):
         if kinds:
             reset_share = random.choice((0.3, 1.0)) if "break" in allowed else 0.0
             for step in self._walk(kinds, reset_share, random):
+                before = self._returns
                 yield step
+                self._has_returned = self._returns > before
                 self._aims.note_performed(step)
                 if self._has_stalled:
                     break
@@ -151,28 +181,34 @@ class Storm(Drill):
         """Propose the load and the faults."""
         if sizes := random.choice(_SIZES):
             yield _step("values", {"sizes": [*sizes]})
-        writes = random.choice(_FLOODS)
-        floods = sorted(random.sample(range(STEPS), 2)) if writes else []
+        writes, length = random.choice(_FLOODS), random.choice(LENGTHS)
+        floods = sorted(random.sample(range(length), 2)) if writes else []
         faults = 0
-        while faults < STEPS:
+        while faults < length:
             flood = _draw_flood(writes, random) if floods and floods[0] <= faults else {}
             if flood:
                 del floods[0]
             resets = random.random() < reset_share
             for step in self._next_steps(kinds, flood, random, resets=resets):
                 yield step
-                faults += step.kind not in {"serve", "values"}
+                faults += step.kind not in {"serve", "values"} and not self._aims.has_missed(step)
         yield self._serve_step({"within_s": self._wait_s})
 
     def _next_steps(
         self, kinds: Sequence[str], flood: dict[str, int], random: Random, *, resets: bool
     ) -> Iterator[Step]:
         """Propose one fault, with the steps that lead to its moment and those that expose its damage."""
-        step = None if flood else (yield from self._aimed_steps(random))
-        if step is None:
-            when = self._draw_moment(random)
-            if when.pop("serves", False) or flood:
-                yield self._serve_step({"within_s": self._wait_s, **flood}, **when)
+        step, when = None, dict[str, Any]()
+        if flood:
+            yield self._serve_step({"within_s": self._wait_s, **flood})
+            step = yield from self._after_flood(random)
+        elif self._viable():
+            step = yield from self._aimed_steps(random)
+        if step is None or self._aims.has_missed(step):
+            if not (flood or step):
+                when = self._draw_moment(random)
+            if when.pop("serves", False):
+                yield self._serve_step({"within_s": self._wait_s}, **when)
                 when = {}
             step = self._draw_step(kinds, when, random, resets=resets)
             yield step
@@ -180,15 +216,32 @@ class Storm(Drill):
             yield exposing
             yield self._serve_step({"within_s": self._wait_s})
 
+    def _after_flood(self, random: Random) -> Generator[Step, None, Step | None]:
+        """Sometimes bring back a node that is now far behind, and return a fault for its catch-up."""
+        is_behind = 0 < len(self._viable()) < len(self._cluster.nodes)
+        if not is_behind or random.random() >= _RETURNING_SHARE:
+            return None
+        # What a cut has held back would let the node catch up without a snapshot.
+        yield _step("heal", {"resets": "break" in self._allowed, "waits": False})
+        return (yield from self._at_rare_event(self._numbering.large(), random))
+
     def _aimed_steps(self, random: Random) -> Generator[Step, None, Step | None]:
         """Sometimes propose a fault at an event, and return it."""
-        if not self._viable():
-            return None
-        if random.random() < (_ON_DISK_SHARE if self._cluster.has_disks else _AFTER_CAUSE_SHARE):
+        if random.random() < _AFTER_CAUSE_SHARE:
             limits = {"slack_s": self._failover_s, "longest_s": _FLOOD_WAITS * self._wait_s}
             return (yield from self._aims.after_cause(random, **limits))
+        is_catching_up = self._has_returned and self._leader in self._viable()
+        if random.random() >= (_AFTER_RETURN_SHARE if is_catching_up else _AIMED_SHARE):
+            return None
         expected = self._numbering.expected() if random.random() < _AT_MESSAGE_SHARE else ()
-        if step := self._aims.at_one_of(expected, self._wait_s, random):
+        return (yield from self._at_rare_event(expected, random))
+
+    def _at_rare_event(
+        self, expected: Sequence[str], random: Random
+    ) -> Generator[Step, None, Step | None]:
+        if step := self._aims.at_rare_event(expected, self._wait_s, random):
+            if random.random() < 0.5:  # some servers notice only at a write that a node is behind
+                yield _step("serve", {"within_s": self._wait_s, "waits": False})
             yield step
         return step
 
@@ -279,23 +332,7 @@ class Storm(Drill):
     async def perform_trial(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the steps, heal everything, and read again what the trial has written."""
         own = stream(random.random(), "trial")  # a replay draws nothing for its steps
-        self._cluster = cluster
-        self._cuts: list[Cut] = []
-        self._delays_s: dict[Cut, float] = {}
-        self._down: list[int] = []
-        self._paused: list[int] = []
-        self._starting: list[int] = []
-        self._starts: dict[int, trio.CancelScope] = {}
-        """The wait for the health of each node that has been started alone."""
-        self._started_by = -inf
-        """A step that waits for the starting nodes does so until this time."""
-        self._replaced: list[int] = []
-        self._present: Sequence[int] | None = cluster.nodes
-        """The nodes that were viable after the last change, or None once the walk has ended."""
-        self._aims = Aims(cluster)
-        self._sizes: Sequence[int] = ()
-        self._has_stalled = False
-        self._leader = self._former = self._reader = cluster.nodes[0]
+        self._begin_trial(cluster)
         self._load_share = own.choice((0, 0.5))
         """The writes of the load reuse a few keys, which shows a request that is applied twice."""
         with trio.move_on_at(cluster.deadline):
@@ -354,12 +391,16 @@ class Storm(Drill):
         self._present = viable = self._viable()
         for node in self._cluster.nodes:
             if node in viable and node not in before:
-                self._numbering.note_return(node, self._wait_s)
+                self._note_return(node)
             elif node in before and node not in viable:
                 if node == self._leader and viable:
                     self._numbering.note_loss(node, self._wait_s)
                 else:
                     self._numbering.note_absence(node)
+
+    def _note_return(self, node: int) -> None:
+        self._returns += 1
+        self._numbering.note_return(node, self._wait_s)
 
     def _follow_leader(self, random: Random, *, is_at_election: bool = True) -> None:
         """Note which node leads. If there are shards, any leader will do. Asking would take time."""
@@ -560,14 +601,16 @@ class Storm(Drill):
         waits: bool = True,
         is_at_election: bool = False,
     ) -> None:
-        """Send `writes`, let the leader receive a number of `messages`, and inject the fault.
+        """Send `writes`, let the leader or the event's node receive some `messages`, and inject the fault.
 
         With `restarts`, the nodes that are then down start again, and the step `waits` for their health.
         """
-        is_aimed = aim in {"event", "peer"}
+        is_aimed, event = aim in AT_EVENTS, cluster.event
         self._follow_leader(random, is_at_election=not is_aimed)
-        if not is_aimed:  # a look would let the moment pass
+        if not (is_aimed and event):  # a look would let the moment pass
             await self._aims.look()
+            if is_aimed:
+                return
         if is_at_election and not cluster.event:  # a `leads` that hangs may have missed it
             await self._find_server(self._failover_s, random)
         followers = [node for node in cluster.nodes if node != self._leader] or [self._leader]
@@ -575,10 +618,11 @@ class Storm(Drill):
         for _ in range(writes):  # a follower may forward a write, and later send it again
             receiver = random.choice((self._leader, self._leader, *followers[:1], node))
             self._requests.start_soon(self._write, receiver, random)
-        if messages:
-            cut_off = [source for source, target in self._cuts if target == self._leader]
+        if messages and not (event and event.source == "file"):
+            receiver = cluster.host_of(event.node) if is_aimed and event else self._leader
+            cut_off = [source for source, target in self._cuts if target == receiver]
             with trio.move_on_after(self._failover_s / 2):
-                await wait_messages(cluster.network, self._leader, messages, cut_off)
+                await wait_messages(cluster.network, receiver, messages, cut_off)
         if (is_aimed and kind == "kill") or kind == POWER_CUT:
             is_hit = await self._crash(kind, node, random, may_forget=may_forget)
         elif kind.startswith("kill"):
@@ -611,7 +655,6 @@ class Storm(Drill):
                 await self._cut(kind, [node], cuts, resets=resets)
 
     def _victim(self, aim: _Aim, follower: int) -> int:
-        """If a step has waited in vain, a follower stands in for the node of the event."""
         cluster, event = self._cluster, self._cluster.event
         own = cluster.host_of(event.node) if event else follower
         peer = event and event.peer
@@ -685,6 +728,8 @@ class Storm(Drill):
                 if peer != node:
                     cluster.network.break_connections(node, peer)
             cluster.end_part("break")
+            if node in (self._present or ()):
+                self._note_return(node)
 
     def _move_clock(self, node: int, random: Random) -> None:
         cluster = self._cluster
@@ -758,7 +803,7 @@ class Storm(Drill):
         down, self._down = cluster.colocated(*hosts), []
 
         async def start() -> None:
-            grace_s = 2 * STEPS * self._wait_s + self.ledger.hold.longest_s
+            grace_s = 2 * max(LENGTHS) * self._wait_s + self.ledger.hold.longest_s
             with scope:
                 await cluster.start(*down, grace_s=grace_s)
             if not scope.cancel_called:  # a crash has ended the start

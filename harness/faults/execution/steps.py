@@ -103,6 +103,9 @@ class Executor:
                     events.append(watch.event)
                     if isinstance(proposal, Choice):
                         step = self._record(_decided(proposal, watch.event, watch.spared_s))
+                    elif step and step.at and step.at.among:
+                        self._recorded.pop()
+                        step = self._record(replace(step, at=_named(step.at, watch.event)))
                     if step and step.at:
                         cluster.stats.reached.add(step.at.place)
                 if step and self._is_due(step):
@@ -158,7 +161,7 @@ class Executor:
                 cluster.on_watch(watch)
             await self._undo_during(partial(watch.wait, self._deadline(at, delay_s)), watch)
             cluster.event = watch.event
-            if watch.event is None or not at.holds_node:
+            if watch.event is None or not _named(at, watch.event).holds_node:
                 watch.sources.cancel()
             if watch.event is None and at.point and not at.is_optional:
                 cluster.stats.note_missed(self._name, [at])
@@ -299,6 +302,11 @@ class Executor:
 
 async def _at_once() -> None:
     """Take the place of a fault's `wait`, because the step has chosen the moment."""
+
+
+def _named(at: Moment, event: Event) -> Moment:
+    """Return the moment with the one of its several events that has occurred."""
+    return replace(at, source=event.source, point=event.point) if at.among else at
 
 
 def _decided(choice: Choice, event: Event, start_s: float) -> Step:

@@ -99,6 +99,6 @@ async def _aim(watch: Watch, disks: Mapping[int, Disk]) -> float:
     times = {p: watch.accepts_from(Event(FILE, 0, p)) for p in (*coverage.seen, *coverage.earlier)}
     spared = {point: time for point, time in times.items() if time > now}
     for disk in disks.values():
-        points = [moment.point] if moment.point else [*spared]
-        await disk.aim(points, is_inverted=not moment.point, pattern=moment.pattern)
+        named = moment.points_of(FILE)
+        await disk.aim(named or [*spared], is_inverted=not named, pattern=moment.pattern)
     return min(spared.values(), default=inf)

@@ -11,7 +11,9 @@ The proxies count the sizes, and report only the messages of a size for which a 
 
 from collections import Counter
 from collections.abc import Callable, Container, Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass, field
+from functools import partial
 from math import inf
 from typing import Final
 
@@ -33,26 +35,28 @@ It includes the larger classes, because a transfer may be longer when its cause 
 
 
 async def watch_opaque_messages(watch: Watch, *, task_status: trio.TaskStatus[None]) -> None:
-    """Offer the large messages that the moment names, or else the numbered ones, while in flight.
+    """Offer the large and the numbered messages that the moment names, while they are in flight.
 
     A large message is an event of its receiver. The moment's `skip` counts only such messages.
     """
-    run, point = watch.run, watch.moment.point
-    size, _, direction = point.partition(OR_MORE)
+    run, sizes = watch.run, sizes_of(watch.run.cluster.network)
 
     def offer_numbered(node: int, peer: int, text: str) -> None:
         watch.offer(Event(MESSAGE, node, text, peer=peer))
 
-    def offer_large(source: int, target: int) -> None:
+    def offer_large(point: str, source: int, target: int) -> None:
         returning = _still_returning(run.fault_stats.events)
-        if direction in _directions(source, target, _leaders(run), returning):
+        if point.partition(OR_MORE)[2] in _directions(source, target, _leaders(run), returning):
             watch.offer(Event(MESSAGE, target, point, peer=source))
 
-    if size in _SIZES and (sizes := sizes_of(run.cluster.network)):
-        listening = sizes.listening(_SIZES[size], offer_large)
-    else:
-        listening = added(offer_numbered, run.fault_stats.events.listeners)
-    with listening:
+    with ExitStack() as listening:
+        points = watch.moment.points_of(MESSAGE)
+        large = {p: _SIZES[size] for p in points if (size := p.partition(OR_MORE)[0]) in _SIZES}
+        for point, bytes_min in large.items():
+            if sizes:
+                listening.enter_context(sizes.listening(bytes_min, partial(offer_large, point)))
+        if not points or large.keys() != {*points}:
+            listening.enter_context(added(offer_numbered, run.fault_stats.events.listeners))
         task_status.started()
         await trio.sleep_forever()
 
@@ -135,16 +139,16 @@ class Numbering:
             series.scope.cancel()
 
     def expected(self) -> list[str]:
-        """Return the signatures of the events that are yet to come, or that have come at other returns."""
+        """Return the signatures of the numbered messages that are yet to come."""
         return [*dict.fromkeys(self._expected())]
 
+    def large(self) -> list[str]:
+        """Return the signatures of the large messages that a node which is far behind may get."""
+        coverage, signatures = self._coverage, _large_signatures(_TO)
+        return [s for s in signatures if coverage.seen[s] or coverage.tries(s)] or signatures[:1]
+
     def _expected(self) -> Iterator[str]:
-        coverage = self._coverage
         for series in self._series.values():
-            if _TO in series.counts:
-                yield from (
-                    s for s in _large_signatures(_TO) if coverage.seen[s] or coverage.tries(s)
-                )
             for name, count in series.counts.items():
                 yield from (f"{MESSAGE}:{each} {name}" for each in _POSITIONS if each > count)
 

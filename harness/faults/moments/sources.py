@@ -82,7 +82,7 @@ async def watching(
     async def run_sources(task_status: trio.TaskStatus[None]) -> None:
         with watch.sources:
             async with trio.open_nursery() as sources:
-                for source in (moment.source, *also):
+                for source in (*moment.sources, *also):
                     await sources.start(SOURCES[source].task, watch)
                 task_status.started()
 

@@ -72,7 +72,8 @@ class Event:
         texts = [self.text, self.unmasked] if self.unmasked else [self.text]
         if self.stop:  # the short name of a call depends on the calls before it
             texts.append(str(self.stop.request.call._replace(name=self.stop.request.full_name)))
-        has_point = not moment.point or moment.point in (self.point, *texts)
+        points = moment.points_of(self.source)
+        has_point = not (points or moment.among) or not {self.point, *texts}.isdisjoint(points)
         return has_point and any(re.search(moment.pattern, text) for text in texts)
 
     def describe(self, name: str) -> str:

@@ -6,6 +6,7 @@ which includes the set-up and gong's file system. Each continues where the last 
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from math import inf
 from typing import Final
 
 from msgspec.structs import replace
@@ -47,8 +48,10 @@ _WITH_SURVEY_MIN: Final = 6
 """The first of these trials is the survey, which injects nothing. With fewer, it would not pay off."""
 _NEW_SURVEY_SHARE: Final = 1 / 3
 """The share of the runs that give up a survey in order to try other settings."""
-_DISK_TURNS: Final = 3
-"""Only the last of so many storms has gong's disks, which make a run cost about 1.7 times as much."""
+_DISK_FACTOR: Final = 1.7
+"""Every second storm has gong's disks, which make a trial cost about so many times as much."""
+_OF_THE_REST: Final = 0.6
+"""The trials of a storm differ widely in their cost, so a run is planned for this share of what is left."""
 _before_trials: Final = partial(Profile, rate=(30, 50), length_s=10, clients=(4,), maintenance=0)
 """The load before the first trial. A drill calls the maintenance by itself."""
 
@@ -66,14 +69,24 @@ def with_keys(situation: Situation) -> list[str]:
 
 
 def _trials(
-    situation: Situation, operations: int, seconds: float, *, most: int, starts: int = 0
+    situation: Situation,
+    operations: int,
+    seconds: float,
+    *,
+    most: int,
+    starts: int = 0,
+    factor: float = 1.0,
+    limit_s: float = inf,
 ) -> int:
-    """Return how many trials of this size a run can afford. Only a costly start is worth more than `most`."""
+    """Return how many trials of this size a run can afford. Only a costly start is worth more than `most`.
+
+    A trial costs `factor` times as much as in the last run, and all may take the CPU time `limit_s`.
+    """
     costs, nodes = situation.choices.memory.costs, situation.options.nodes
     trial_s = costs.of(operations=operations, starts=starts, node_seconds=nodes * seconds)
     if last := situation.last_drill:
-        trial_s = last.trial_s or trial_s
-    affordable = round(costs.allowance_s(nodes) / trial_s)
+        trial_s = factor * last.trial_s or trial_s
+    affordable = round(min(costs.allowance_s(nodes), limit_s) / trial_s)
     useful = min(affordable, most, situation.assignment.trials_max or affordable)
     if costs.has_costly_start(nodes):
         useful = round(costs.repetitions(nodes, cpu_s=trial_s, seconds=seconds))
@@ -150,11 +163,19 @@ def storms(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Spend the allowance on trials, and tell the drill which kinds of fault it may draw."""
     profile = _before_trials(rate=(10, 20), clients=(12,), keys=(1, 2), fits_transactions=True)
     drawn = profile(faults, situation) | _standing_in(faults[0], (), situation)
-    trials = _trials(situation, 15 * storm.STEPS, 2 * _TRIAL_S, starts=3, most=20)
-    keys, length_s = 4 * storm.STEPS * trials, 6 * _TRIAL_S * trials + USUAL_HOLD_S
+    has_disks, factor = False, 1.0
+    if situation.turn and _may_watch_files(situation):
+        has_disks = situation.turn % 2 == 1
+        factor = _DISK_FACTOR if has_disks else 1 / _DISK_FACTOR
+    # At the limit of its search, a run is cancelled without a check of its trials.
+    limit_s = _OF_THE_REST * situation.choices.memory.costs.room.rest_s
+    trials = _trials(
+        situation, 15 * storm.STEPS, 2 * _TRIAL_S, starts=3, most=20, factor=factor, limit_s=limit_s
+    )
+    keys, length_s = 4 * storm.STEPS * trials, 9 * _TRIAL_S * trials + USUAL_HOLD_S
     drawn = _sized(drawn, situation, trials, length_s=length_s, keys=keys)
     kinds = _kinds_of_storms(situation)
-    if situation.turn % _DISK_TURNS == _DISK_TURNS - 1 and _may_watch_files(situation):
+    if has_disks:
         drawn["watches_files"] = True
         if situation.allows("power-cut", "power-cut-all"):  # a storm may hit each node in turn
             kinds += (POWER_CUT,)

@@ -39,7 +39,8 @@ def usual_cpu_s(run, operation_s=USUAL.operation_s):
     options = run.options
     seconds = _length_s(options)
     idle_s = options.nodes * (USUAL.start_s + seconds * USUAL.node_second_s)
-    return idle_s + _operations(options) * operation_s
+    disk_factor = 1.7 if options.watches_files else 1
+    return disk_factor * (idle_s + _operations(options) * operation_s)
 
 
 def _length_s(options):

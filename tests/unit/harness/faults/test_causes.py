@@ -15,14 +15,16 @@ from gong.harness.faults.plan import Step
 KILL, PAUSE = (Step(kind=kind, options={"aim": "follower"}) for kind in ("kill", "pause"))
 
 
-def choices(causes, coverage, kinds=("kill", "pause")):
+def choices(causes, coverage):
     random = Random(1)
-    return Counter(causes.choose(coverage, "log", kinds, random)[0] for _ in range(200))
+    return Counter(causes.choose(coverage, "log", bool, random)[0] for _ in range(200))
 
 
 def test_a_rare_event_is_preferred_until_it_has_met_faults():
     causes, coverage = Causes(), EventCoverage()
-    causes.add([KILL], 1, {"log:snapshot": 1, "log:request": 100, "file:write": 1})
+    causes.add([KILL], 1, ["log:snapshot", "log:request", "file:write"])
+    for _ in range(99):
+        causes.add([KILL], 1, ["log:request"])
     assert choices(causes, coverage)["log:snapshot"] > 160
     for _ in range(9):
         coverage.note_fault("kill", "log:snapshot")
@@ -33,7 +35,7 @@ def test_a_cause_is_kept_until_its_event_fails_to_follow():
     causes = Causes()
 
     def steps():
-        return causes.choose(EventCoverage(), "log", ("kill", "pause"), Random())[1].steps
+        return causes.choose(EventCoverage(), "log", bool, Random())[1].steps
 
     causes.add([KILL], 1, {"log:snapshot": 1})
     causes.add([PAUSE], 1, {"log:snapshot": 1})
@@ -47,7 +49,7 @@ def test_a_cause_is_kept_until_its_event_fails_to_follow():
 def test_a_cause_with_a_fault_that_the_run_leaves_out_is_not_repeated():
     causes = Causes()
     causes.add([KILL, PAUSE], 1, {"log:snapshot": 1})
-    assert causes.choose(EventCoverage(), "log", ("pause",), Random()) is None
+    assert causes.choose(EventCoverage(), "log", PAUSE.__eq__, Random()) is None
 
 
 def test_the_next_run_knows_the_causes_and_the_faults_at_each_event():
@@ -65,3 +67,13 @@ def test_an_event_of_every_request_is_no_target():
     causes = Causes(routine=frozenset({"log:request"}))
     causes.add([KILL], 1, {"log:request": 1, "log:snapshot": 1})
     assert [*choices(causes, EventCoverage())] == ["log:snapshot"]
+
+
+def test_the_lines_of_a_start_share_their_rarity():
+    causes, start = Causes(), [f"log:starting {word}" for word in "abcde"]
+    for _ in range(10):
+        causes.add([PAUSE], 1, ["log:vote"])
+    for _ in range(2):
+        causes.add([KILL], 1, start)
+        causes.add([KILL, PAUSE], 1, ["log:snapshot"])
+    assert causes.rarities() == {"log:vote": 1, "log:snapshot": 5, **dict.fromkeys(start, 1)}

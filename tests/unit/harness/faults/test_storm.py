@@ -2,6 +2,7 @@
 
 from itertools import pairwise
 from pathlib import Path
+from random import Random
 from tempfile import mkdtemp
 from types import SimpleNamespace
 
@@ -12,7 +13,8 @@ from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.sizes import Sizes
 from gong.harness.cluster.shards import ReplicaSets
 from gong.harness.faults.drills.ledger import Ledger
-from gong.harness.faults.interface import ProgressLimits
+from gong.harness.faults.drills.storm_aims import Aims
+from gong.harness.faults.interface import FaultStats, ProgressLimits
 from gong.harness.faults.plan import Moment, Step
 from gong.harness.faults.record import HOLD, HOLD_ENDS
 from gong.harness.faults.selection import registry_with
@@ -301,6 +303,23 @@ async def test_a_later_trial_repeats_the_cause_of_a_rare_log_line(autojump_clock
     ]
 
 
+async def test_the_stored_steps_name_the_events_that_they_have_had(autojump_clock, storm):
+    run = await storm(talks=True)
+    chosen = [step.at for step in steps_of(run) if step.at and step.at.among]
+    later = [at for at in chosen if f"{at.source}:{at.point}" in at.among[1:]]
+    assert later
+    assert {at.place for at in later} <= run.stats.reached
+
+
+async def test_a_cause_from_a_run_with_disks_is_not_repeated_without_them():
+    cluster = SimpleNamespace(stats=FaultStats(), has_disks=False, event=None)
+    crash = Step(kind="kill", at=Moment("file", "after `write log` and before `fsync log`"))
+    cluster.stats.causes.add([crash], 1, ["log:damaged record"])
+    aims = Aims(cluster)
+    aims.allow(["kill"], ["serve"])
+    assert [*aims.after_cause(Random(1), slack_s=1, longest_s=5)] == []
+
+
 async def test_a_storm_counts_large_messages_and_aims_at_them(autojump_clock, storm):
     plan = [fault("storm", seed, 0.1, seed=seed) for seed in range(12)]
     events = (await storm(talks=True, plan=plan)).stats.events
@@ -352,6 +371,36 @@ async def test_a_step_waits_for_a_message_of_its_size_and_direction(
     assert moments_of(run) == ([("break", ("n3",), f"at a message of {moment}")] if moment else [])
 
 
+SNAPSHOT = "log:receiving snapshot of entries"
+
+
+@pytest.mark.parametrize(
+    ("other", "first"),
+    [
+        ("message:16 KiB or more to a returning node", SNAPSHOT),
+        ("message:1 to a returning node", "message:1 to a returning node"),
+    ],
+)
+async def test_a_step_takes_the_first_of_its_events_and_is_stored_with_that(
+    autojump_clock, storm, other, first
+):
+    at = Moment("log", "never", within_s=3, is_optional=True, among=("log:never", other, SNAPSHOT))
+    steps = (
+        Step(kind="kill", target=3, options={"aim": "target"}, stays=True),
+        Step(kind="serve", options={"within_s": 3, "writes": 10}, stays=True),
+        Step(kind="heal", start_s=0.5, options={"waits": False}, stays=True),
+        Step(kind="break", at=at, options={"aim": "event"}, stays=True),
+    )
+    run = await storm(talks=True, plan=[fault("storm", 0, 0.1, steps=steps)])
+    assert run.stats.events.met == {("break", first): 1}
+    assert run.stats.reached == {f'the event "{first}"'}
+
+
+def test_a_moment_refuses_an_event_without_a_source():
+    with pytest.raises(ValueError, match="expected SOURCE:POINT"):
+        Moment("log", among=("installed snapshot",))
+
+
 async def test_a_system_that_may_forget_never_loses_a_second_node(autojump_clock, storm):
     steps = (RESTART, at_message("kill", "2 to a returning node", aim="peer", may_forget=True))
     run = await storm(talks=True, health_s=5, plan=[fault("storm", 0, 0.1, steps=steps)])
@@ -359,12 +408,10 @@ async def test_a_system_that_may_forget_never_loses_a_second_node(autojump_clock
     assert not run.stats.events.tried
 
 
-async def test_a_step_whose_event_does_not_occur_injects_its_fault_but_counts_no_try(
-    autojump_clock, storm
-):
+async def test_a_step_whose_event_does_not_occur_injects_no_fault(autojump_clock, storm):
     steps = (at_message("break", "2 to a returning node", aim="event"),)
     run = await storm(talks=True, plan=[fault("storm", 0, 0.1, steps=steps)])
-    assert [(part.name, part.event) for part in parts_of(run)] == [("break", "")]
+    assert "break" not in [part.name for part in parts_of(run)]
     assert not run.stats.events.tried
     assert not run.stats.missed
 

@@ -5,6 +5,10 @@ import pytest
 import gong
 from gong.harness.faults import Need
 from gong.harness.faults.drills.storm import KINDS, SHAPES
+from gong.harness.planning.costs import Costs, Room
+from gong.harness.planning.memory import Assignment, Experience
+from gong.harness.run.job import Job
+from gong.harness.run.preparation import prepare_job
 from tests.support.harness.planned_searches import planned_search, recipe, run_of
 from tests.support.harness.varied_systems import Server, capable_machine
 
@@ -46,14 +50,26 @@ def test_the_kinds_follow_from_the_faults_of_the_test(faults, kinds):
         ("partition,kill", False, False),
     ],
 )
-def test_every_third_storm_sees_the_file_operations_if_the_test_allows_that(
+def test_every_second_storm_sees_the_file_operations_if_the_test_allows_that(
     monkeypatch, faults, has_disks, cuts_power
 ):
     given = {"faults": tuple(faults.split(","))}
-    *first, third = (
+    first, second, third = (
         run_of("storm", monkeypatch, gong.Test(Server), already_tried=tried, nodes=3, **given)
         for tried in (("focus: storm",) * turns for turns in range(3))
     )
-    assert not any(Need.DISK in run.kinds["storm"].needs for run in first)
-    assert (Need.DISK in third.kinds["storm"].needs) == has_disks
-    assert ("power-cut" in third.options.handover.storm_kinds) == cuts_power
+    assert not any(Need.DISK in run.kinds["storm"].needs for run in (first, third))
+    assert (Need.DISK in second.kinds["storm"].needs) == has_disks
+    assert ("power-cut" in second.options.handover.storm_kinds) == cuts_power
+
+
+def test_a_storm_near_the_limit_of_its_search_has_fewer_trials():
+    def trials(rest_s):
+        costs = Costs(room=Room(rest_s=rest_s))
+        experience = Experience(assignment=Assignment(recipe="storm"), costs=costs)
+        options = {"vary": True, "virtual_time": True, "seed": 1, "nodes": 3}
+        return prepare_job(
+            Job(options=options, experience=experience), gong.Test(Server)
+        ).options.trials
+
+    assert trials(1000) == trials(30) > trials(10) > trials(1) == 1

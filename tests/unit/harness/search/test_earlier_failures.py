@@ -681,3 +681,14 @@ def test_a_file_names_no_directory_outside_the_project(tmp_path):
     run.virtual_inputs.touch()
     assert link_to(run.path, tmp_path / "failures") == "../runs/kv-1"
     assert link_to(run.path, tmp_path / "other/failures") is None
+
+
+def test_a_scenario_waits_only_for_the_event_that_its_run_has_had(tmp_path):
+    run = RunDirectory.create(RunOptions(out=tmp_path))
+    at = Moment("log", "installed", among=("log:started", "log:installed"))
+    run.write_plan(
+        (PlannedFault(kind="storm", start_s=1, length_s=1, steps=(Step(kind="kill", at=at),)),)
+    )
+    (run.path / "result.json").write_text('{"outcome": "failed", "faults": {"storm": 1}}')
+    (trial,) = scenario_of(run.path, {}).steps
+    assert trial.steps[0].at == Moment("log", "installed")
