@@ -5,10 +5,10 @@ import pytest
 import gong
 from gong.harness.faults import Need
 from gong.harness.faults.drills.storm import KINDS, SHAPES
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning.costs import Costs, Room
 from gong.harness.planning.memory import Assignment, Experience
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare_job
 from tests.support.harness.planned_searches import planned_search, recipe, run_of
 from tests.support.harness.varied_systems import Server, capable_machine
 
