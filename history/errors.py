@@ -103,3 +103,7 @@ class HistoryError(Exception):
                 return f"{source}:{int(line)}:{line.column}: {self.message}"
             case source, line:
                 return f"{source}:{line}: {self.message}"
+
+
+class NeedsRest(HistoryError):
+    """An error that more text could resolve, such as a bracket that is never closed."""

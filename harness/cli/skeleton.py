@@ -5,7 +5,7 @@ comments and in string literals, with all line breaks escaped.
 """
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from io import BytesIO
 from itertools import islice
@@ -15,8 +15,8 @@ from typing import Final
 lazy from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES, find_model
 lazy from gong.harness.cli.skeleton_fields import Layout
 lazy from gong.harness.formatting.text import visible
-lazy from gong.history import HistoryError
-lazy from gong.history.files.opening import head_of, opened
+lazy from gong.history.errors import HistoryError, NeedsRest
+lazy from gong.history.files.opening import Source, head_of, opened
 lazy from gong.history.formats import recognise
 lazy from gong.history.formats.extra_fields import is_known_field
 lazy from gong.history.formats.own_records import records_in
@@ -26,7 +26,7 @@ lazy from gong.history.schema.fields import IGNORED, Record, plain
 _SAMPLE: Final = 5000
 """Enough records to show the rare operations too, in a fraction of a second."""
 _TEXT_BYTES: Final = 1 << 21
-"""The part of a table or a log from which they are taken, because such text is read in one piece."""
+"""The part of the file from which they are taken, because most text is read in one piece."""
 _LINES_MAX: Final = 3
 _SHOWN_MAX: Final = 400
 
@@ -55,9 +55,14 @@ def skeleton_for(file: str, *, was_loaded: bool, model: str | None) -> str | Non
     if name not in (None, *_OF_RECORDS) or (name is None and _NO_HISTORY.search(head)):
         return None
     sample: list[Record] = []
-    source = BytesIO(beginning) if name in (None, "csv") else file
-    with suppress(HistoryError):  # the refusal names a damaged record
-        sample += (record for _, record in islice(records_in(source, []), _SAMPLE))
+    try:
+        sample += _first_records(BytesIO(beginning))
+    except NeedsRest:
+        if not sample and name not in (None, "csv"):  # an outer object may hold the records
+            with suppress(HistoryError):
+                sample += _first_records(file)
+    except HistoryError:  # the refusal names a damaged record
+        pass
     if sample and all(isinstance(record, dict) for record in sample):
         if name is not None and not _is_own_layout(sample, was_loaded=was_loaded):
             return None
@@ -73,6 +78,10 @@ def skeleton_for(file: str, *, was_loaded: bool, model: str | None) -> str | Non
         [f"{line}\n" for line in lines[:_LINES_MAX]],
         Layout([], _operations_of(model)),
     )
+
+
+def _first_records(source: Source) -> Iterator[Record]:
+    return (record for _, record in islice(records_in(source, []), _SAMPLE))
 
 
 def _operations_of(model: str | None) -> Sequence[str]:

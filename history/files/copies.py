@@ -35,6 +35,21 @@ def copied(chunks: Iterable[bytes]) -> BinaryIO:
     return BufferedReader(_Copy(chunks))
 
 
+def is_copy(file: BinaryIO) -> bool:
+    """Return whether `copied` has made a file, so that reading it stores it."""
+    return isinstance(getattr(file, "raw", None), _Copy)
+
+
+def size_up_to(file: BinaryIO, limit: int) -> int | None:
+    """Return the size of the rest of a seekable file, or None if it exceeds `limit`. The position stays."""
+    start = file.tell()
+    if is_copy(file):  # seeking its end would store all of it
+        file.seek(start + limit)
+    size = limit + 1 if is_copy(file) and file.read(1) else file.seek(0, os.SEEK_END) - start
+    file.seek(start)
+    return size if size <= limit else None
+
+
 def bounded(chunks: Iterable[bytes]) -> Iterator[bytes]:
     """Pass the chunks on, but raise HistoryError at `COPY_BYTES_MAX` or at an endless line."""
     # A whole JSON array may be one line, of which its reader needs several copies.

@@ -11,7 +11,6 @@ one map that Python treats as equal.
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
-from os import SEEK_END
 from typing import Any, BinaryIO, Final, NoReturn
 
 import cbor2
@@ -88,10 +87,12 @@ def items(
         HistoryError: an item is not CBOR, is not a map with string keys, or has a rejected value.
     """
     start = file.tell()
-    end = file.seek(0, SEEK_END)
+    if file.read(len(CBOR_MAGIC)) == CBOR_MAGIC:
+        start += len(CBOR_MAGIC)
+    # Other text may look like a string of any length, for which the decoder would read all of it.
+    if (first := _rest(file, start, 1)).strip(b"\0") and first[0] >> 5 not in _MAP_OR_TAG:
+        raise HistoryError(_no_record(first), 1, source)
     file.seek(start)
-    if file.read(len(CBOR_MAGIC)) != CBOR_MAGIC:
-        file.seek(start)
     decoder = cbor2.CBORDecoder(
         file,
         tag_hook=_tagged,
@@ -102,13 +103,14 @@ def items(
     )
     number = 0
     names: set[str] = set()  # the keys that are known to be strings
-    while (begin := file.tell()) < end:
-        number += 1
+    while True:
+        begin, number = file.tell(), number + 1
         try:
             item = decoder.decode()
         except cbor2.CBORDecodeEOF as why:
-            _check_torn(_rest(file, begin), number, source, why)
-            warnings.append(torn_line(number, "item"))
+            if rest := _rest(file, begin):
+                _check_torn(rest, number, source, why)
+                warnings.append(torn_line(number, "item"))
             return
         except (cbor2.CBORDecodeError, ValueError, TypeError, RecursionError) as why:
             raise HistoryError(_reason(why), number, source) from why
@@ -118,10 +120,10 @@ def items(
         if isinstance(item, Mapping):  # a tagged map is decoded as an immutable mapping
             item = dict(item)
         elif item == 0 and _is_zero_from(file, begin):
-            warnings.append(dropped_zeros(end - begin))
+            warnings.append(dropped_zeros(file.tell() - begin))
             return
         if not isinstance(item, dict) or not all(isinstance(name, str) for name in item):
-            raise HistoryError(_no_record(_rest(file, begin)), number, source)
+            raise HistoryError(_no_record(_rest(file, begin, 1)), number, source)
         names.update(item)
         yield number, item
 
@@ -198,9 +200,9 @@ def _is_zero_from(file: BinaryIO, begin: int) -> bool:
     return all(block == bytes(len(block)) for block in iter(lambda: file.read(1 << 16), b""))
 
 
-def _rest(file: BinaryIO, begin: int) -> bytes:
+def _rest(file: BinaryIO, begin: int, size: int = -1) -> bytes:
     file.seek(begin)
-    return file.read()
+    return file.read(size)
 
 
 def _reason(why: Exception) -> str:

@@ -23,7 +23,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-lazy from gong.history.errors import HistoryError
+from gong.history.errors import HistoryError, NeedsRest
 lazy from gong.history.files.lines import is_one_record, torn_line, unclosed_list
 lazy from gong.history.formats.edn_atoms import Atoms
 lazy from gong.history.nesting import DEPTH_MAX, end_of
@@ -296,9 +296,9 @@ class _Reader:
         self._is_at_end = True
         frame = self._stack[1 if len(self._stack) > 1 else 0]
         if frame.bracket:
-            raise self._error(f"{frame.bracket} is never closed", frame.begin)
+            raise self._error(f"{frame.bracket} is never closed", frame.begin, NeedsRest)
         if frame.prefixes:
-            raise self._error(f"{frame.prefixes[-1]} has no value", len(self._text))
+            raise self._error(f"{frame.prefixes[-1]} has no value", len(self._text), NeedsRest)
 
     def _enter_list(self) -> int:
         """If the text begins with a list, make it the outermost level. Return where to continue."""
@@ -392,7 +392,7 @@ class _Reader:
         if kind == _NUMBER and word in _SYMBOLIC:
             return _SYMBOLIC[word]
         if word == '"':
-            raise self._error("a string is never closed", begin)
+            raise self._error("a string is never closed", begin, NeedsRest)
         form = self._text[begin : begin + _SHOWN].partition("\n")[0]
         raise self._error(f"found {form} where a value was expected; write nil or a string", begin)
 
@@ -407,8 +407,10 @@ class _Reader:
 
         return _ESCAPE.sub(character, body)
 
-    def _error(self, message: str, offset: int) -> HistoryError:
-        return HistoryError(f"EDN: {message}", self._cursor.error_at(offset), self._source)
+    def _error(
+        self, message: str, offset: int, kind: type[HistoryError] = HistoryError
+    ) -> HistoryError:
+        return kind(f"EDN: {message}", self._cursor.error_at(offset), self._source)
 
 
 def _is_discarded(prefixes: list[str]) -> bool:

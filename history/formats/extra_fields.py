@@ -24,6 +24,7 @@ from gong.history.schema import fields
 from gong.history.schema.fields import Record, plain
 lazy from gong.history.errors import HistoryError
 lazy from gong.history.event import stamp_of
+lazy from gong.history.files.copies import size_up_to
 lazy from gong.history.files.lines import NonFinite, decoded_lines, numbered
 lazy from gong.history.files.opening import Source, name_of, opened
 lazy from gong.history.formats import (
@@ -116,8 +117,7 @@ class ExtraFields:
             self._version = _version(self._path)
             return
         start = file.tell()
-        if file.seek(0, os.SEEK_END) - start <= _KEPT_BYTES_MAX:
-            file.seek(start)
+        if size_up_to(file, _KEPT_BYTES_MAX) is not None:
             self._text = file.read()
         file.seek(start)
 
@@ -303,7 +303,7 @@ def read_rewritten(
         raise HistoryError(
             f"the format {format} has no fields from which to build a key", None, source
         )
-    keys = _Keys(key_fields, prefix=":" if format == EDN else "", source=source)
+    keys = Keys(key_fields, format, source=source)
     if format == EDN:
         return keys.assign(jepsen_edn.read(file, source=source, keyed=keyed, through=keys.take))
     if format == _CBOR:
@@ -322,15 +322,15 @@ def read_rewritten(
     return keys.assign(history) if key_fields else history
 
 
-class _Keys:
+class Keys:
     """Takes the key's fields out of the records, and later gives each operation its key.
 
     The name `key` stands for the key that the operation would have anyway, however the file spells it.
     """
 
-    def __init__(self, names: Sequence[str], *, prefix: str, source: str) -> None:
+    def __init__(self, names: Sequence[str], format: str, *, source: str) -> None:  # noqa: A002
         self._names = [name.removeprefix(":") for name in names]
-        self._prefix = prefix
+        self._prefix = ":" if format == EDN else ""
         self._source = source
         self._values: dict[Place, list[Any]] = {}
         self._seen: dict[str, None] = {}

@@ -9,7 +9,7 @@ import re
 from collections.abc import Generator, Iterator
 from typing import BinaryIO, Final
 
-lazy from gong.history.errors import HistoryError
+from gong.history.errors import HistoryError, NeedsRest
 lazy from gong.history.files.lines import is_one_record, torn_line, unclosed_list
 lazy from gong.history.formats.relined import Objects, read_objects
 lazy from gong.history.formats.text import decoded, read_rest
@@ -111,7 +111,7 @@ class _Reader:
                 self._warnings.append(torn_line(self._cursor.error_at(begin)))
                 return
             else:
-                raise self._error(NEVER_CLOSED, begin)
+                raise self._error(NEVER_CLOSED, begin, NeedsRest)
             begin = skip(text, end)
 
     def _elements(self, begin: int) -> Generator[_Located, None, int]:
@@ -129,7 +129,7 @@ class _Reader:
             end = end_of(text, at) if is_object else None
             if end is None:
                 if not is_one_record(text[at:].decode()):
-                    raise self._error(NEVER_CLOSED, at)
+                    raise self._error(NEVER_CLOSED, at, NeedsRest)
                 self._warnings.append(unclosed_list("[", first_line))
                 return len(text)
             yield self._cursor.record_at(at), text[at:end]
@@ -146,15 +146,17 @@ class _Reader:
             )
             arrays = [] if is_record else wrapper.history(self._array, self._warnings)
         except HistoryError as why:
-            raise self._error(why.message, begin) from why
+            raise self._error(why.message, begin, type(why)) from why
         place = self._cursor.record_at(begin)
         yield place, wrapper.header() if arrays else self._text[begin : wrapper.end]
         for array in arrays:
             yield from self._elements(array.begin)
         return wrapper.end
 
-    def _error(self, message: str, offset: int) -> HistoryError:
-        return HistoryError(message, self._cursor.error_at(offset), self._source)
+    def _error(
+        self, message: str, offset: int, kind: type[HistoryError] = HistoryError
+    ) -> HistoryError:
+        return kind(message, self._cursor.error_at(offset), self._source)
 
 
 def skip(text: bytes, offset: int) -> int:

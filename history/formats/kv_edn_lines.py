@@ -39,10 +39,11 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read and pair a whole file."""
-    return read_log(file, _events, format=NAME, source=source)
+    return read_log(file, events, format=NAME, source=source)
 
 
-def _events(text: str, source: str | None, warnings: list[str]) -> Iterator[tuple[int, Event]]:
+def events(text: str, source: str | None, warnings: list[str]) -> Iterator[tuple[int, Event]]:
+    """Yield each event with its line."""
     for line, fields in edn.read_maps(text, source=source, warnings=warnings):
         yield line, _event(fields, line, source)
 

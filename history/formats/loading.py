@@ -9,9 +9,11 @@ from typing import Any, BinaryIO, Final, cast
 from gong.history.formats.detect import AUTO, CBOR, FORMAT_NAMES, format_of, module_of, unrecognised
 lazy from gong.history.errors import HistoryError
 lazy from gong.history.files.columnar import columns_of
+lazy from gong.history.files.copies import is_copy
 lazy from gong.history.files.directories import HISTORY_NAMES, history_in
 lazy from gong.history.files.opening import Source, is_cbor, name_of, opened
 lazy from gong.history.formats import completions, etcd, extra_fields
+lazy from gong.history.formats.beginnings import check_beginning
 lazy from gong.history.formats.jepsen_store import is_in_run
 lazy from gong.history.formats.merge import FILES, merge_histories
 lazy from gong.history.formats.reader import read_with
@@ -95,6 +97,8 @@ def _load_one(
         format = CBOR  # noqa: A001 - the argument
     with opened(path, warnings, is_text=format != CBOR) as file:
         name = _name_of_format(file, format, mapping)
+        if is_copy(file) and name != CBOR:  # that is not text, and its reader streams
+            check_beginning(file, name, source, key_fields=key_fields, mapping=mapping)
         extra = (
             extra_fields.ExtraFields(path, file, name, mapping)
             if name in extra_fields.FORMATS

@@ -18,9 +18,10 @@ lazy from gong.history.schema.header import VERSION, Records
 
 _EDN_MAP: Final = re.compile(rb"(?:[\s,\[(]|;[^\n]*+|#[\w./-]++)*+\{\s*+:")
 
-_OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]]] = {
+OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]]] = {
     module.NAME: module.records for module in (awdit, jepsen_log, limo, plume)
 }
+"""The parsers of the formats whose lines have no named fields."""
 
 type Watcher = Callable[[str, Records], Records]
 
@@ -67,8 +68,8 @@ def _records_of(file: BinaryIO, source: str, warnings: list[str]) -> Records:
     name = recognise(head.decode(errors="replace"))
     if head.startswith(CBOR_MAGIC) or is_cbor(source):
         name = CBOR
-    elif name in _OF_TEXT:
-        return _OF_TEXT[name](text.decoded(text.read_rest(file, source), source), source, warnings)
+    elif name in OF_TEXT:
+        return OF_TEXT[name](text.decoded(text.read_rest(file, source), source), source, warnings)
     elif _EDN_MAP.match(head):
         return records_of(file, EDN, source, warnings)
     elif head and not head.startswith((b"{", b"["), json_text.skip(head, 0)):

@@ -92,6 +92,12 @@ def read(file: BinaryIO, *, source: str | None = None, key_fields: Sequence[str]
     return replace(history, has_times=not are_events)
 
 
+def check_record(record: Record, line: int, source: str | None) -> None:
+    """Raise HistoryError if a record is neither an event nor an operation."""
+    if not {"Kind", "Id"} <= record.keys():
+        _parts(record, line, source)
+
+
 def _paired(events: _Lined, source: str | None) -> _Lined:
     """Join each call with its return. Their positions are the times."""
     operations: _Lined = []

@@ -19,7 +19,7 @@ import msgspec
 
 from gong.history.marks import FLAGS
 from gong.history.schema import fields
-lazy from gong.history.errors import HistoryError
+lazy from gong.history.errors import HistoryError, NeedsRest
 lazy from gong.history.files.lines import LINE_BYTES_MAX, torn_line, unterminated_line
 lazy from gong.history.formats.cells import (
     CellError,
@@ -245,7 +245,8 @@ def _rows(text: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
             yield line, row
             line = reader.line_num + 1
     except csv.Error as why:
-        raise HistoryError(f"invalid CSV: {why}", line) from why
+        kind = NeedsRest if next(lines, None) is None else HistoryError  # a quote may be open
+        raise kind(f"invalid CSV: {why}", line) from why
 
 
 def _chunks(text: str) -> Iterator[StringIO]:
@@ -288,7 +289,8 @@ def _values(
                 for lines, cells in batches
                 for row in zip(lines, *map(cells.__getitem__, names), strict=True)
             )
-            raise HistoryError(str(why), next(row[0] for row in rows if why.cell in row)) from None
+            # Further rows could change the type of the column.
+            raise NeedsRest(str(why), next(row[0] for row in rows if why.cell in row)) from None
     for lines, cells in batches:
         yield lines, {name: map(known[sorts[name]].get, own) for name, own in cells.items()}
 

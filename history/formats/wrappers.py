@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-lazy from gong.history.errors import Dropped, HistoryError
+lazy from gong.history.errors import Dropped, HistoryError, NeedsRest
 lazy from gong.history.files.lines import without_constants
 lazy from gong.history.nesting import DEPTH_MAX, TOO_DEEP, end_of, is_too_deep
 lazy from gong.history.schema import fields
@@ -102,8 +102,9 @@ class Wrapper:
             members.append(Member((*path, name[1].decode()), name.end(), end))
             at = end
         if (closing := _END.match(text, at)) is None:
-            is_open = end_of(text, begin) is None
-            raise HistoryError(NEVER_CLOSED if is_open else "expected a JSON object")
+            if end_of(text, begin) is None:
+                raise NeedsRest(NEVER_CLOSED)
+            raise HistoryError("expected a JSON object")
         return members, closing.end()
 
     def _leaves(self, members: Sequence[Member]) -> Iterator[Member]:

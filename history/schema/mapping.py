@@ -5,6 +5,7 @@ A field that no rule mentions keeps its usual meaning. If it has none, `unknown_
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from copy import copy
 from functools import lru_cache
 from typing import Final
 
@@ -60,6 +61,12 @@ class FieldMap:
         self._special = {
             f: each for f, each in special.items() if each.effect != self._general.effect
         }
+
+    def for_trial(self) -> FieldMap:
+        """Return a copy for a part of a file, which need not have every field."""
+        trial = copy(self)
+        trial._unseen = []  # noqa: SLF001 - it is of this class
+        return trial
 
     def name_of(self, column: str) -> str:
         """Return the name that decides the type of a table's column, or "" for plain text."""

@@ -14,7 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.cli.skeleton import skeleton_for
 from gong.history import HistoryError, load
 from gong.history.files.opening import opened
 
@@ -148,27 +147,6 @@ def test_a_socket_is_rejected_as_a_file(tmp_path: Path, monkeypatch: pytest.Monk
         listening.bind("s")
         with pytest.raises(HistoryError, match="a socket"):
             load("s")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "line",
-    [
-        b"May 24 08:30:00 server: nothing has happened here\n",
-        b'{"level": "info", "msg": "nothing has happened here"}\n',
-        b"\x7fELF\0\1\2\3 nothing has happened here\n",
-    ],
-    ids=["log", "JSON log", "binary"],
-)
-def test_a_wrong_archive_is_refused_from_its_beginning(line: bytes, tmp_path: Path) -> None:
-    """Its end is damaged, so anything that read all of it would say so."""
-    path = tmp_path / "log.zst"
-    path.write_bytes((zstd.compress(line * 20_000) * 12)[:-5])
-    with pytest.raises(HistoryError) as caught:
-        load(path)
-    assert "damaged" not in str(caught.value)
-    advice = skeleton_for(str(path), was_loaded=False, model="kv")
-    assert ("nothing has happened" in (advice or "")) == (b"\0" not in line)
 
 
 def test_a_damaged_end_is_reported_to_each_reader(

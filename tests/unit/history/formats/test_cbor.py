@@ -195,7 +195,7 @@ HOSTILE = {
     ),
     "two names": (with_value(b"\xa2\x01\x02\xf5\x03"), "Duplicate map key"),
     "no UTF-8": (with_value(b"\x61\xff"), "expected CBOR"),
-    "break": (b"\xff", "expected CBOR"),
+    "break": (b"\xff", "begins with the byte 0xff"),
     "no map": (
         sequence([1]),
         "expected a map with the fields of an event, but the item begins with the byte 0x81",
