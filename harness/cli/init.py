@@ -56,6 +56,8 @@ Exit status: 0 the file was written, 2 the cluster did not start or serve, 254 i
 """
 _WIDTH: Final = 79
 _SHOWN_MAX: Final = 300
+_OF_ROOT: Final = re.compile(r"(?<![\w/.=-])(root|super-?user)(?![\w/=-])", re.IGNORECASE)
+"""Matches the name of that user, but not a part of a path or of an option."""
 _LOG_ROLES: Final = (
     "If a node can say which node leads, pass --leader-request. If it logs and flushes a line when "
     "it wins, pass --leader. You can also edit `leads`."
@@ -216,8 +218,9 @@ def _place_for_runs(user: str | None) -> list[str]:
 def _advice(error: Exception, start: Command) -> str:
     if isinstance(error, NeverHealthy):
         return "If the server only needs longer, pass --start-timeout.\n"
-    if isinstance(error, StartError) and start.user is None and os.geteuid() == 0:
-        return "If the server refuses to run as root, pass --user nobody.\n"
+    is_root = start.user is None and os.geteuid() == 0
+    if is_root and isinstance(error, StartError) and _OF_ROOT.search(str(error)):
+        return "The server ran as root, which its log mentions. If it refuses that, pass --user nobody.\n"
     return ""
 
 

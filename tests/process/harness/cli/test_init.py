@@ -271,6 +271,7 @@ def test_a_server_runs_as_another_user_in_a_search_and_keeps_its_data_private(in
     if not shutil.which("redis-server"):
         is_missing("redis-server")
     check = '[ "$(id -un) $(stat -c %a .)" = "nobody 700" ] && cd {data} && exec "$@"'
+    check += '; echo "cannot be run as $(id -un)"; exit 1'
     start = ("--command", "sh check.sh redis-server --port {port}", "--file", f"check.sh={check}")
     options = (*WORDS, "--api", "resp", "--nodes", "1", *start)
     assert "pass --user nobody" in init("", *options, status=2)
