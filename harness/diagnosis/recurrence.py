@@ -21,7 +21,7 @@ class Recurrence(Struct, frozen=True, kw_only=True):
     passed: _Count = 0
     """The runs that have passed, although they have reached the steps."""
     run_cpu_s: Annotated[float, Meta(ge=0)] = 0.0
-    """The average CPU time of a run, if it is known."""
+    """The CPU time for each run that reaches the steps, with that of the misses, if it is known."""
 
     @property
     def runs(self) -> int:

@@ -9,6 +9,7 @@ from msgspec import Struct
 from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
 from gong.harness.run.stored.changes import is_shrunk
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.planning import check_of
 from gong.harness.search.retries import Retry
 
@@ -34,6 +35,10 @@ def add_original(checked: Retry, given: Mapping[str, Any]) -> None:
     # Shrinking also keeps the other failures that it meets. Their fixes owe the original nothing.
     if is_shrunk(shrunk) or original.scenario.fingerprint.matches(checked.scenario.fingerprint):
         checked.original = original
+        # The runs of a check have the full load, whose cost a shrunk run does not show.
+        lengths_s = [RunDirectory(each).read_result().seconds for each in (shrunk, run)]
+        share = min(1, lengths_s[0] / lengths_s[1]) if lengths_s[1] else 0
+        checked.stored_cpu_s = max(checked.stored_cpu_s, share * original.stored_cpu_s)
 
 
 def _original_of(run: Path) -> Path:

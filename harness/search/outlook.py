@@ -42,8 +42,8 @@ def progress(checked: Retry) -> list[str]:
     needed = sum(runs for _, runs in _required(checked))
     if not (left := sum(runs for _, runs in _left(checked))):
         return [f"all {needed:,} required runs done"]
-    done = f"{needed - left:,} of {needed:,} required runs"
-    return [done, f"about {_cost(checked)} to go"] if any(_rest(checked)) else [done]
+    done = f"{needed - left:,} of {needed:,} runs"
+    return [done, f"about {_cost(checked)} left"] if any(_rest(checked)) else [done]
 
 
 def _required(checked: Retry) -> list[tuple[Retry, int]]:

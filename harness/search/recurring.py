@@ -20,6 +20,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.planning import check_of
 from gong.harness.search.retries import Retry
+from gong.harness.search.scenario import reached_by
 from gong.harness.workers.budget import Budget
 from gong.harness.workers.local import run_in_child
 from gong.node.runtime.nursery import bare_errors
@@ -38,11 +39,17 @@ class _Measurement:
     budget: Budget
     show_progress: Callable[[str], None]
     failed: int = 0
+    failed_at_steps: int = 0
+    """The failed runs that have reached all steps, and so would count after a fix."""
 
     @property
     def recurrence(self) -> Recurrence:
-        run_cpu_s = round(self.retry.run_cpu_s, 2)
-        return Recurrence(failed=self.failed, passed=self.retry.times_reached, run_cpu_s=run_cpu_s)
+        retry = self.retry
+        runs_per_reach = (retry.outcomes.total() + 1) / (
+            retry.times_reached + self.failed_at_steps + 1
+        )
+        run_cpu_s = round(retry.run_cpu_s * runs_per_reach, 2)
+        return Recurrence(failed=self.failed, passed=retry.times_reached, run_cpu_s=run_cpu_s)
 
     async def run(self, out: Path, jobs: int) -> None:
         with bare_errors(InputError):
@@ -60,6 +67,8 @@ class _Measurement:
             retry.add(result)
             self.budget.meter.add_run(result.cpu_s)
             self.failed += retry.scenario.may_be(result)
+            if result.outcome == "failed":
+                self.failed_at_steps += reached_by(result).issuperset(retry.scenario.goals)
             if result.run is not None:
                 shutil.rmtree(result.run)
             runs = retry.outcomes.total()

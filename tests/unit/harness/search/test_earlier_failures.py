@@ -24,6 +24,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.exact_run import exact_replay, link_to
 from gong.harness.search.keeping import keep_failure
 from gong.harness.search.next_command import CommandLine
+from gong.harness.search.original import add_original
 from gong.harness.search.planning import check_of
 from gong.harness.search.recurring import measure_recurrence
 from gong.harness.search.retries import Retry
@@ -617,13 +618,33 @@ def test_a_check_says_at_its_start_what_it_will_cost(search, recurrence, limit, 
     assert words in before
 
 
+def test_an_unmeasured_check_expects_the_load_of_the_original(search):
+    search([failed() | {"cpu_s": 10.0, "seconds": 20.0}], *SEARCH)
+    small = shrunk_copy(Path("runs/latest").resolve(), cpu_s=1.0, seconds=10.0)
+    checked, _ = check_of(small, {}, has_own_environment=False)
+    add_original(checked, {})
+    assert checked.run_cpu_s == 5
+
+
+@pytest.mark.parametrize(("reached", "run_cpu_s"), [([AT.place], 3), ([], 4.5)])
+def test_the_measured_cost_includes_the_runs_that_miss_the_steps(
+    search, runs, monkeypatch, reached, run_cpu_s
+):
+    search([failed()], *SEARCH)
+    monkeypatch.setattr("gong.harness.search.recurring.run_in_child", runs)
+    results = [*[PASSED | {"reached": reached}] * 2, *[failed()] * 3]
+    runs.results = [each | {"cpu_s": 3.0} for each in results]
+    found = measure_recurrence(Path("runs/latest"), budget=Budget(), jobs=1, show_progress=len)
+    assert found.run_cpu_s == run_cpu_s
+
+
 def test_the_progress_of_a_check_counts_only_the_runs_that_it_needs():
     scenario = Scenario(anomaly="stuck", options={}, steps=())
     retry = Retry(Path(), scenario, recurrence=RELIABLE, original=Retry(Path(), scenario))
     for outcome in ("passed", "undecided"):
         retry.add(RunResult(outcome=outcome, cpu_s=3))
     line = Tally(first_seed=1, limit_s=60).progress_line(9, checked=retry)
-    assert line.startswith("checking the fix, 9 of 60 s: 1 of 8 required runs, about 26 CPU s")
+    assert line.startswith("checking the fix, 9 of 60 s: 1 of 8 runs, about 26 CPU s left")
 
 
 @pytest.mark.parametrize(
