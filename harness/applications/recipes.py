@@ -1,7 +1,9 @@
 """The table of recipes for stacks. Each comment names the bugs that its row is for."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import partial
+from math import inf
 from typing import Final
 
 from gong.harness.cluster.network.interface import CLIENTS, Ability
@@ -11,7 +13,7 @@ from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.episodes import schedules
 from gong.harness.planning.groups import is_basic, is_crash, stops_a_node
-from gong.harness.planning.memory import FAULT
+from gong.harness.planning.memory import FAULT, LENGTHENED
 from gong.harness.planning.named_faults import added, only_required
 from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.recipe import TIMING, DrawLoad, Pick, Recipe, Repertoire, only
@@ -122,6 +124,29 @@ def _across_midnight(_: Sequence[str], situation: Situation) -> PartialOptions:
     return drawn | variants[turn % len(variants)]
 
 
+def _filling(recipe: Recipe) -> Recipe:
+    """Give the runs of a recipe more time and more trials if the stack is costly to start."""
+
+    def draw(faults: Sequence[str], situation: Situation) -> PartialOptions:
+        drawn = recipe.options | recipe.load(faults, situation)
+        options, costs = situation.options, situation.choices.memory.costs
+        if situation.length_max_s < inf or not costs.has_costly_start(options.nodes):
+            return drawn
+        kinds = [situation.registry[name] for name in faults] or situation.mix
+        has_restarts = drawn.get("faults") != () and any(Need.KILL in k.needs for k in kinds)
+        rate = situation.draft.given.get("rate") or drawn.get("rate") or options.rate or 0
+        length_s = costs.filling_s(options.nodes, rate=rate, has_restarts=has_restarts)
+        if (factor := length_s / drawn.get("time_limit_s", options.time_limit_s)) <= 1:
+            return drawn
+        situation.choices.made[LENGTHENED] = True
+        if trials := drawn.get("trials"):
+            drawn["trials"] = round(factor * trials)
+        return drawn | {"time_limit_s": length_s}
+
+    # A longer load would only pile up requests during the one long outage.
+    return recipe if recipe.name == "long outage" else replace(recipe, load=draw)
+
+
 _alone: Final = partial(Recipe, conflicts=("max_unavailable_s",))
 """Among other faults, a later restart would cure a service that hangs or has mixed up its responses,
 and a request that gets no response would be excused."""
@@ -166,4 +191,6 @@ _TABLE: Final = (
 )
 # fmt: on
 
-FOR_STACKS: Final = Repertoire(steps=(_draw_usual_load,), table=_TABLE, round="stacks", mix=ALL)
+FOR_STACKS: Final = Repertoire(
+    steps=(_draw_usual_load,), table=[*map(_filling, _TABLE)], round="stacks", mix=ALL
+)

@@ -21,6 +21,8 @@ _ALLOWANCE_SHARE: Final = 0.05
 """A run may also take this share of the search so far, so that a long search has full-sized runs."""
 COSTLY_START_S: Final = ALLOWANCE_MIN_S / 3
 """A start that takes more CPU time would be over a quarter of a run with the usual allowance."""
+NOTABLE_START_S: Final = COSTLY_START_S / 2
+"""Many runs use only half of their allowance, so such a start may be over a quarter of a search too."""
 LOAD_PER_START: Final = 4
 """A run should take this multiple of a costly start, which tests nothing. With 3, the starts would be
 just a quarter of a search, but some runs have a fixed length."""
@@ -97,7 +99,7 @@ class Costs:
 
     def has_costly_start(self, nodes: int) -> bool:
         """Return whether a run should use all of its allowance, even if its recipe asks for less."""
-        return self.room.is_slow or nodes * self.room.node_start_s > COSTLY_START_S
+        return self.room.is_slow or nodes * self.room.node_start_s > NOTABLE_START_S
 
     def repetitions(self, nodes: int, *, cpu_s: float, seconds: float) -> float:
         """Return how often a run with a costly start has room for something of this cost and length."""
@@ -107,6 +109,11 @@ class Costs:
         """Return the CPU time of one second of a run, without its requests."""
         restarts_s = self.restarts_per_s * self.start_s if has_restarts else 0.0
         return nodes * self.node_second_s + restarts_s
+
+    def filling_s(self, nodes: int, *, rate: float, has_restarts: bool) -> float:
+        """Return the length for which a run with a costly start has room."""
+        second_s = self.second_s(nodes, has_restarts=has_restarts) + rate * self.operation_s
+        return float(round(self.repetitions(nodes, cpu_s=second_s, seconds=1)))
 
     def fit(self, wanted: Load, *, least: Load, nodes: int, has_restarts: bool) -> Load:
         """Return as much of the `wanted` load as a run can afford, but no less than `least`.

@@ -6,10 +6,17 @@ from math import inf
 from statistics import median_low
 from typing import Final, NamedTuple
 
-from gong.harness.planning.costs import COSTLY_START_S, LOAD_PER_START, USUAL_LENGTH_S, Room
+from gong.harness.planning.costs import (
+    COSTLY_START_S,
+    LOAD_PER_START,
+    NOTABLE_START_S,
+    USUAL_LENGTH_S,
+    Room,
+)
 from gong.harness.run.result import RunResult
 
 _RECENT: Final = 9
+_SHARE_MAX: Final = 0.25
 _OF_THE_REST: Final = 0.6
 """A run is planned for at most this share of what is left. It may well cost twice the estimate."""
 _USEFUL: Final = 1.5
@@ -39,6 +46,8 @@ class Starts:
     _starting_s: float = 0.0
     finished_cpu_s: float = 0.0
     _finished_s: float = 0.0
+    _has_exceeded_share: bool = False
+    """It stays set, because short runs at the end of a search would raise the share again."""
 
     def add(self, result: RunResult) -> None:
         """Count a run. One that has served no request has no measurement."""
@@ -51,6 +60,7 @@ class Starts:
         self._starting_s += result.start_s
         self.finished_cpu_s += result.cpu_s
         self._finished_s += result.start_s + result.seconds + result.healing_s
+        self._has_exceeded_share |= self.share > _SHARE_MAX
 
     @property
     def node_cpu_s(self) -> float:
@@ -77,7 +87,8 @@ class Starts:
     @property
     def are_costly(self) -> bool:
         """Whether the start is worth longer runs."""
-        return self._is_slow or self._cpu_s > COSTLY_START_S
+        limit_s = NOTABLE_START_S if self._has_exceeded_share else COSTLY_START_S
+        return self._is_slow or self._cpu_s > limit_s
 
     @property
     def share(self) -> float:

@@ -446,7 +446,7 @@ class Tally:
             kept=[*places.values()],
             start_share=round(self.starts.share, 3),
         )
-        if self._choices.get(LENGTHENED) and self.starts.are_costly:
+        if self._choices.get(LENGTHENED) and self.starts.node_cpu_s:
             searched = replace(searched, costly_start_s=round(self.starts.node_cpu_s, 1))
         return self.rounds.added_to(searched) if self.rounds else searched
 

@@ -107,10 +107,8 @@ def _rate_and_length(
     if "time_limit_s" not in fixed and not profile.is_length_fixed:
         wanted_s = float(round(length_s * situation.assignment.stretch))
         if is_costly:
-            second_s = costs.second_s(options.nodes, has_restarts=has_restarts)
-            second_s += rate * costs.operation_s
-            filling_s = costs.repetitions(options.nodes, cpu_s=second_s, seconds=1)
-            wanted_s = max(length_s, float(round(filling_s)))
+            filling_s = costs.filling_s(options.nodes, rate=rate, has_restarts=has_restarts)
+            wanted_s = max(length_s, filling_s)
     if is_costly:  # a run that is cut down would mostly pay for its start
         length_min_s = length_s
     load = costs.fit(

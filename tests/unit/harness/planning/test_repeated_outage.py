@@ -8,6 +8,10 @@ from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.faults.execution.reconnection import Reconnection
 from gong.harness.faults.fault import variant
 from gong.harness.faults.kinds import KINDS
+from gong.harness.planning.costs import Costs, Room
+from gong.harness.planning.memory import Assignment, Experience
+from gong.harness.run.job import Job
+from gong.harness.run.preparation import prepare_job
 from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import capable_machine
 
@@ -37,6 +41,23 @@ def test_each_run_repeats_one_allowed_outage_of_a_called_role(left_out, expected
             (outage,) = {fault.kind for fault in run.plan}
             outages.add(outage)
     assert outages == expected
+
+
+@pytest.mark.slow
+def test_a_costly_start_gives_a_stack_longer_runs_unless_it_has_a_time_limit():
+    _, tally = planned_search(STACK, 10, start_s=10)
+    assert 0.1 < tally.result(None).search.start_share <= 0.25
+    fixed, _ = planned_search(STACK, 3, start_s=10, time_limit_s=30)
+    assert {run.options.time_limit_s for run in fixed} == {30}
+
+
+@pytest.mark.medium
+def test_a_longer_run_has_more_outages():
+    costs = Costs(room=Room(node_start_s=10, length_max_s=360))
+    experience = Experience(assignment=Assignment(recipe="repeated outage"), costs=costs)
+    job = Job(options={"vary": True, "virtual_time": True, "seed": 1}, experience=experience)
+    run = prepare_job(job, gong.Test(STACK))
+    assert (run.options.time_limit_s, len(run.plan)) == (360, 36)
 
 
 async def test_the_next_outage_waits_for_the_regular_calls_of_its_target(autojump_clock):

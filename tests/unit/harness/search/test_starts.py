@@ -27,6 +27,15 @@ def test_the_run_after_a_costly_start(rest, allowance_s):
     assert costs.allowance_s(3) == pytest.approx(allowance_s)
 
 
+@pytest.mark.parametrize(
+    ("start_cpu_s", "cpu_s", "is_costly"), [(3, 9, True), (3, 13, False), (1, 2, False)]
+)
+def test_a_moderate_start_is_costly_if_it_takes_over_a_quarter(start_cpu_s, cpu_s, is_costly):
+    exact = VirtualTime(digest="")
+    costs = costs_after(Rest(), start_cpu_s=start_cpu_s, start_s=3, cpu_s=cpu_s, virtual_time=exact)
+    assert costs.has_costly_start(3) == is_costly
+
+
 @pytest.mark.parametrize(("rest_s", "length_s"), [(1000, 120), (100, 30)])
 def test_a_start_that_only_waits_lengthens_the_runs_in_real_time(rest_s, length_s):
     costs = costs_after(Rest(seconds=rest_s), start_cpu_s=1, start_s=30, cpu_s=3)
