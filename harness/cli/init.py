@@ -220,7 +220,7 @@ def _advice(error: Exception, start: Command) -> str:
         return "If the server only needs longer, pass --start-timeout.\n"
     is_root = start.user is None and os.geteuid() == 0
     if is_root and isinstance(error, StartError) and _OF_ROOT.search(str(error)):
-        return "The server ran as root, which its log mentions. If it refuses that, pass --user nobody.\n"
+        return "The log mentions root. If the server refuses that user, pass --user nobody.\n"
     return ""
 
 
