@@ -115,6 +115,10 @@ class Replicas(Cluster):
 
 @pytest.fixture
 def storm(tmp_path, monkeypatch):
+    # The order of Trio's tasks changes a walk, and some tests need a rare step to come up.
+    monkeypatch.setattr("trio._core._run._ALLOW_DETERMINISTIC_SCHEDULING", True)
+    monkeypatch.setattr("trio._core._run._r", Random(1))
+
     async def perform(
         *left_out, size=3, failover_s=1.0, plan=None, shards=None, talks=False, cas=False, **flaws
     ):
