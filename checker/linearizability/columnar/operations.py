@@ -9,15 +9,13 @@ lazy from gong.checker.answers import reports_failure
 lazy from gong.checker.limits import is_over, watched
 lazy from gong.checker.model import Model
 lazy from gong.checker.models.built_in import traits_of
+lazy from gong.checker.rows import taken
 lazy from gong.checker.values import Value
 lazy from gong.history import History, Operation
 lazy from gong.history.files.columnar import columns_of
 
 IS_NATIVE: Final = find_spec("gong.checker._native") is not None
 """Whether this build has the native module. If it exists but does not load, that is an error."""
-
-_ONE_BY_ONE: Final = 8
-"""Creating one `Operation` on its own costs as much as creating this many in bulk."""
 
 UNMENTIONED: Final = 16
 """The word of an initial value that no operation of the history mentions."""
@@ -50,9 +48,9 @@ def _has_failure_messages(columns: Columns, model: Model) -> bool:
 def operations_at(history: History, indices: Sequence[int]) -> list[Operation]:
     """Return the operations at these indices as objects."""
     operations = history.operations
-    if not isinstance(operations, list) and len(indices) * _ONE_BY_ONE > len(operations):
-        operations = list(watched(operations))
-    return [operations[index] for index in watched(indices)]
+    if not isinstance(operations, list) and 2 * len(indices) > len(operations):
+        operations = [*watched(operations)]  # a view needs less memory for all than for most
+    return [*watched(taken(operations, list(indices)))]
 
 
 def is_known(model: Model) -> bool:
