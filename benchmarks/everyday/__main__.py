@@ -5,6 +5,7 @@
 Each model has two correct histories and four from a server with a bug. The times are the CPU seconds of whole
 commands with default options. For a violation, gong has two: until it prints the verdict, and until it ends.
 `PROGRAM` is `porcupine/main.go` in this folder, compiled. The benchmark needs Linux.
+The commands run from a wheel of HEAD, as in `benchmarks.interfaces`, unless `--python` names another commit or an interpreter.
 """
 
 import argparse
@@ -12,7 +13,6 @@ import os
 import re
 import select
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
@@ -23,6 +23,7 @@ from benchmarks.cpu_time import children_cpu_s
 from benchmarks.custom_models.plain_histories import write
 from benchmarks.everyday import classes, steps
 from benchmarks.everyday.histories import CASES, Bug, Case, history_of
+from benchmarks.interfaces import python_of
 from benchmarks.tables import add_write_option, format_table, table_head, table_row, write_table
 
 _COLUMNS: Final = (
@@ -128,12 +129,13 @@ def main() -> None:
     """Print the table, how many histories each checker has decided, and the time of a tiny check."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--porcupine", metavar="PROGRAM")
-    parser.add_argument("--python", default=sys.executable, help="run the gong of this interpreter")
+    parser.add_argument("--python", default="HEAD", help="a commit, or an interpreter with gong")
     parser.add_argument("--limit", type=float, default=5, help="CPU seconds for each command")
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--only", default="", metavar="REGEX", help="the names of the classes")
     add_write_option(parser, _COLUMNS[0])
     options = parser.parse_args()
+    options.python = python_of(options.python)
     rows, decided = [], dict[str, list[bool]]()
     print(table_head(_COLUMNS))
     for case in (one for one in CASES if re.search(options.only, one.kind.__name__)):
