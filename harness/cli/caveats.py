@@ -52,13 +52,18 @@ def caveats_of(
     }
 
 
-def remarks_on(verdict: Verdict, history: History, specified: Specification) -> Remarks:
-    """Return the notes about a file whose formal verdict this is."""
+def remarks_on(
+    verdict: Verdict, history: History, specified: Specification, *, shows_routine: bool
+) -> Remarks:
+    """Return the notes about a file whose formal verdict this is.
+
+    The hints about a pass are routine and take several passes over the history, so they need `shows_routine`.
+    """
     model = specified.model
     shown = [*limits_of(history, model, verdict), *specified.warnings]
     shown += (note for note in history.notes if isinstance(note, Dropped))
     of_reader = [note for note in history.notes if not isinstance(note, Dropped)]
-    hints = hints_about(history, model, verdict)
+    hints = hints_about(history, model, verdict) if shows_routine or not holds(verdict) else []
     if "masked" in history.header:
         shown.append(
             "secrets in its keys or values are masked, which can mislead a model that joins, sorts "

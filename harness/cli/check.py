@@ -12,7 +12,13 @@ import click
 
 from gong.checker import ENGINES, Budget, GuaranteeModel, Model, OperationError
 from gong.harness.cli import ExitCode, InputError, stores
-from gong.harness.cli.common_options import list_option, notes_option, print_notes, single_option
+from gong.harness.cli.common_options import (
+    is_verbose,
+    list_option,
+    notes_option,
+    print_notes,
+    single_option,
+)
 from gong.harness.cli.files import (
     FIELDS,
     KEY_FIELDS,
@@ -242,7 +248,10 @@ def command(
     assumed = {name: given.pop(name) for name in list(given) if name not in CheckOptions._fields}
     assumptions = tuple(name.replace("_", "-") for name in assumed if assumed[name])
     options = CheckOptions(
-        **given, needs_certificate=bool(certificate_path), assumptions=assumptions
+        **given,
+        needs_certificate=bool(certificate_path),
+        assumptions=assumptions,
+        shows_routine=is_json or is_verbose() or html_path is not None,
     )
     if any(map(is_store, files)):
         if together or certificate_path or scheduler:
@@ -306,6 +315,8 @@ class CheckOptions(NamedTuple):
     effect_within_s: float | None = None
     fields: tuple[str, ...] = ()
     reader: str | None = None
+    shows_routine: bool = True
+    """Whether any output has the routine notes."""
 
     def with_time_limit(self) -> CheckOptions:
         """Return options with which one hard history cannot hold up other work for ever."""
@@ -360,6 +371,7 @@ class CheckOptions(NamedTuple):
             specify=partial(self._specify, None if name is None else named_model(name, initial)),
             engine=self.engine,
             acceptance=Acceptance(self.known_failure, self.passes_unproved),
+            shows_routine=self.shows_routine,
             trust_stamps=self.trust_stamps,
             effect_within_s=self.effect_within_s,
             trace=_print_trace if self.trace_engines else None,

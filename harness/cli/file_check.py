@@ -148,6 +148,7 @@ def check_files(
     trust_stamps: bool | None = None,
     effect_within_s: float | None = None,
     acceptance: Acceptance,
+    shows_routine: bool = True,
     explaining: Explaining | None = None,
     announce: Callable[[str], None] | None = None,
 ) -> Checked:
@@ -194,7 +195,7 @@ def check_files(
                 reviewed["notes"] += _assumed_promise(verdict, specified)
                 verdict = _with_context(verdict, history, specified.model, name, meter)
             reviewed |= caveats_of(verdict, history, specified, reviewed["notes"])
-            remarks = remarks_on(verdict, history, specified)
+            remarks = remarks_on(verdict, history, specified, shows_routine=shows_routine)
         case_for = partial(case_of, history, specified.model, budget=budget, **options)
         concluded = verdicts | {name: verdict}
         with questioning(verdict):

@@ -194,3 +194,17 @@ def test_one_bad_run_does_not_end_the_check_of_a_store(gong, tmp_path, monkeypat
     result = json.loads(out)
     assert (code, result["files"][1]["valid"]) == (status, True)
     assert result["skipped"][0]["reason"].endswith("the test crashed (jepsen.log, line 2)")
+
+
+def test_a_pass_gets_its_hints_only_for_an_output_that_has_them(tmp_path, gong, monkeypatch):
+    rows = (7, "write", 1, None), ("7", "read", None, 1)
+    records = (
+        {"process": process, "f": f, "value": value, "output": output, "call": n, "return": n}
+        for n, (process, f, value, output) in enumerate(rows)
+    )
+    (file := tmp_path / "h.jsonl").write_text("".join(f"{json.dumps(r)}\n" for r in records))
+    command = "check", file, "--model", "register"
+    assert "two clients" in gong(*command, "--verbose")[2]
+    assert "two clients" in gong(*command, "--json")[1]
+    monkeypatch.setattr("gong.harness.cli.caveats.hints_about", None)
+    assert gong(*command)[0] == 0
