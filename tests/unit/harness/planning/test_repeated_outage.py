@@ -8,10 +8,10 @@ from gong.harness.cluster.calls.tracking import Calls
 from gong.harness.faults.execution.reconnection import Reconnection
 from gong.harness.faults.fault import variant
 from gong.harness.faults.kinds import KINDS
+from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning.costs import Costs, Room
 from gong.harness.planning.memory import Assignment, Experience
 from gong.harness.run.job import Job
-from gong.harness.run.preparation import prepare_job
 from tests.support.harness.planned_searches import planned_search
 from tests.support.harness.varied_systems import capable_machine
 
