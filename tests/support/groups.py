@@ -19,6 +19,8 @@ def group_of(file, markers):
     if "process" in markers or file.startswith("process/"):
         if file.startswith("manual/"):
             return "harness" if file == "manual/test_tutorial.py" else "manual"
+        if file.startswith("process/virtual/test_virtual_"):
+            return "harness"  # these test the supervisor, so CI must not leave them out
         folder, _, rest = file.partition("/")
         return {"process": rest.partition("/")[0], "truth": "truth"}.get(folder, "harness")
     if "slow" not in markers:

@@ -1,4 +1,1 @@
-"""Costly whole runs in virtual time: the group `virtual`.
-
-The tests of the supervisor itself are in `process/harness/virtual`.
-"""
+"""Tests of the supervisor, and costly whole runs in virtual time."""

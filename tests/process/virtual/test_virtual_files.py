@@ -15,7 +15,7 @@ import pytest
 
 from gong.harness.cluster.disk import mount
 from gong.harness.virtual import supervisor
-from tests.process.harness.virtual import virtual_files
+from tests.process.virtual import virtual_files
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process

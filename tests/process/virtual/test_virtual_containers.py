@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from gong.harness.virtual import supervisor
-from tests.process.harness.virtual import virtual_containers
+from tests.process.virtual import virtual_containers
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process

@@ -1,1 +1,0 @@
-"""Process tests of `gong.harness.virtual`."""
