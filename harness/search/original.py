@@ -10,7 +10,7 @@ from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
 from gong.harness.run.stored.changes import is_shrunk
 from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.search.planning import check_of
+from gong.harness.search.planning import check_of, cpu_s_within
 from gong.harness.search.retries import Retry
 
 _SHRINKING: Final = "shrink.json"
@@ -36,9 +36,8 @@ def add_original(checked: Retry, given: Mapping[str, Any]) -> None:
     if is_shrunk(shrunk) or original.scenario.fingerprint.matches(checked.scenario.fingerprint):
         checked.original = original
         # The runs of a check have the full load, whose cost a shrunk run does not show.
-        lengths_s = [RunDirectory(each).read_result().seconds for each in (shrunk, run)]
-        share = min(1, lengths_s[0] / lengths_s[1]) if lengths_s[1] else 0
-        checked.stored_cpu_s = max(checked.stored_cpu_s, share * original.stored_cpu_s)
+        small, full = (RunDirectory(each).read_result() for each in (shrunk, run))
+        checked.stored_cpu_s = max(checked.stored_cpu_s, cpu_s_within(full, small.seconds))
 
 
 def _original_of(run: Path) -> Path:

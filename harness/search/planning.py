@@ -30,6 +30,7 @@ from gong.harness.planning.options import (
 from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import PreparedRun
+from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.secret_settings import VARIABLE_PREFIX
 from gong.harness.run.supervised.inputs import read_shell
@@ -224,6 +225,7 @@ def check_of(
     scenario = scenario_of(run, {name: each for name, each in given.items() if name != "seed"})
     named = {name: scenario.options.pop(name) for name in ("system", "test")}
     result = RunDirectory(run).read_result()
+    load_s = min(result.seconds, scenario.load_s)
     retry = Retry(
         run,
         scenario,
@@ -231,8 +233,8 @@ def check_of(
         named=named,
         recurrence=result.recurrence or Recurrence(),
         has_own_environment=has_own_environment,
-        stored_cpu_s=result.cpu_s,
-        real_s=0 if result.virtual_time else result.start_s + result.seconds + result.healing_s,
+        stored_cpu_s=cpu_s_within(result, load_s),
+        real_s=0 if result.virtual_time else result.start_s + load_s + result.healing_s,
     )
     if shell := read_shell(run):
         # These give a replay the secrets that the run had in its settings, so they change nothing.
@@ -248,6 +250,12 @@ def check_of(
     chosen = named | {"seed": given.get("seed")}
     options = partial_options({name: each for name, each in chosen.items() if each is not None})
     return retry, Job(options=options, left_out_variables=tuple(retry.left_out_variables))
+
+
+def cpu_s_within(result: RunResult, load_s: float) -> float:
+    """Estimate the CPU time that a run would have taken if its load had ended at this time."""
+    share = load_s / result.seconds if load_s < result.seconds else 1
+    return result.start_cpu_s + share * (result.cpu_s - result.start_cpu_s)
 
 
 def origin_of(run: PreparedRun, chosen: PartialOptions) -> Origin:

@@ -66,7 +66,7 @@ class Retry:
     """Why that run cannot be tried."""
     stored_cpu_s: float = 0.0
     real_s: float = 0.0
-    """What the run that failed has cost, and how long it took if it was in real time."""
+    """What the run that failed has cost up to the end of an attempt, and how long that took in real time."""
     started: int = 0
     discarded: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)

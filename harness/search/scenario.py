@@ -73,6 +73,11 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return Fingerprint(self.anomaly, self.subject, self.signature)
 
     @property
+    def load_s(self) -> float:
+        """The time after which a further attempt ends its load, if that has not ended by itself."""
+        return self.seen_s * _SLACK + _SLACK_S if self.seen_s else inf
+
+    @property
     def goals(self) -> list[str]:
         """The faults, events and effects that another run must reach in order to test the same thing."""
         goals = dict.fromkeys((*_goals(self.steps), *self.effects))
@@ -145,7 +150,7 @@ class Attempt:
                 options["time_limit_s"] = limit_s * _SLACK
         elif self.number:
             branches.append(Branch(at=0, seed=seed % 2**62, is_only_schedule=True))
-        load_s = seen_s and seen_s * _SLACK + _SLACK_S
+        load_s = seen_s and structs.replace(scenario, seen_s=seen_s).load_s
         changes = Changes(branches=tuple(branches), load_s=load_s, overtime_s=_overtime_s(steps))
         return replace(
             usual, options=options, plan=steps, changes=changes, lists_skipped_faults=False

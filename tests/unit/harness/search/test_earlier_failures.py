@@ -618,6 +618,14 @@ def test_a_check_says_at_its_start_what_it_will_cost(search, recurrence, limit, 
     assert words in before
 
 
+def test_a_check_does_not_expect_to_pay_for_the_time_after_the_failure(search, monkeypatch):
+    search([failed() | {"cpu_s": 22.0, "start_cpu_s": 2.0, "seconds": 60.0}], *SEARCH)
+    early = msgspec.structs.replace(scenario_of(Path("runs/latest"), {}), seen_s=8)
+    monkeypatch.setattr("gong.harness.search.planning.scenario_of", lambda *_: early)
+    checked, _ = check_of(Path("runs/latest"), {}, has_own_environment=False)
+    assert (checked.run_cpu_s, checked.real_s) == (7, 15)
+
+
 def test_an_unmeasured_check_expects_the_load_of_the_original(search):
     search([failed() | {"cpu_s": 10.0, "seconds": 20.0}], *SEARCH)
     small = shrunk_copy(Path("runs/latest").resolve(), cpu_s=1.0, seconds=10.0)
