@@ -49,13 +49,16 @@ def encode(value: Event | Mapping[str, Any]) -> bytes:
     """Encode one item: an event, or the header that begins a file.
 
     Raises:
-        ValueError, TypeError: a value was not converted by `gong.history.rich_values.snapshot_of`.
+        ValueError, TypeError: CBOR cannot hold a value, such as a `datetime` without a time zone.
     """
     fields = fields_of(value) if isinstance(value, Event) else value
     try:
         item = cbor2.dumps(fields, default=_encode_instance)
     except cbor2.CBOREncodeError as why:
-        raise ValueError(str(why)) from why
+        call = (
+            f"{fields['f']} of process {fields.get('process')}" if "f" in fields else "the header"
+        )
+        raise ValueError(f"{call}: CBOR cannot hold a value: {why}") from why
     return CBOR_MAGIC + item if is_header(fields) else item
 
 

@@ -249,3 +249,12 @@ def test_finished_operations_may_be_cbor_too() -> None:
     one = {"process": 0, "f": "write", "value": b"a", "call": 10, "return": 20}
     two = {"process": 1, "f": "read", "output": b"a", "call": 30, "return": 40}
     assert check(read(sequence(two, one)), REGISTER)
+
+
+def test_a_value_that_only_the_encoder_refuses_names_its_call(tmp_path):
+    naive = datetime(2020, 1, 1, tzinfo=UTC).replace(tzinfo=None)
+    with (
+        Recorder(tmp_path / "h.cbor") as recorder,
+        pytest.raises(ValueError, match="write of process 3: CBOR cannot hold"),
+    ):
+        recorder.invoke(3, "write", value=naive)
