@@ -207,7 +207,7 @@ class KnownFailure:
     text: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
 class _Verdict:
     """What all verdicts have."""
 

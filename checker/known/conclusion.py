@@ -1,8 +1,10 @@
 """Give a formal verdict the outcome that follows from the doubts about it and the user's declarations."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Final, Self
+
+from msgspec import Struct
 
 lazy from gong.checker.doubting.survey import doubts_in, with_valid_history
 lazy from gong.checker.known.names import declaration_for_check
@@ -18,8 +20,7 @@ ARGUMENT: Final = "known_failure="
 FLAG: Final = "--known-failure "
 
 
-@dataclass(frozen=True, slots=True)
-class Declared:
+class Declared(Struct, frozen=True):
     """The declarations for some checks."""
 
     declarations: Sequence[Declaration] = ()

@@ -83,7 +83,8 @@ def _first_decision(
 
     That is before the first engine that can run for long, or else after the verdict, if they could have caused it.
     """
-    is_input_checked, trace = False, _trace.get()
+    is_input_checked = not is_built_in(task.model)  # only those have rules about their results
+    trace = _trace.get()
     for name in engines:
         entry = plan.ENGINES[name]
         if entry.needs is not None and not entry.needs(task):

@@ -11,7 +11,7 @@ lazy import json
 import click
 
 from gong.checker import ENGINES, Budget, GuaranteeModel, Model, OperationError
-from gong.harness.cli import ExitCode, InputError, stores
+from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import (
     is_verbose,
     list_option,
@@ -40,6 +40,7 @@ lazy from gong.bugs import surviving
 lazy from gong.checker.budget import default_memory_limit_mb
 lazy from gong.checker.linearizability.shrink.explaining import Explaining
 lazy from gong.checker.transactions.model import TransactionModel
+lazy from gong.harness.cli import stores
 lazy from gong.harness.cli.check_on_workers import on_workers
 lazy from gong.harness.cli.file_check import INTERRUPTED, Checked, check_files, without_history
 lazy from gong.harness.cli.inferred import infer

@@ -6,8 +6,8 @@ A copy grows only as far as it is read, so a file that its first lines rule out 
 import os
 from collections.abc import Buffer, Iterable, Iterator
 from io import BufferedReader, RawIOBase
-from tempfile import SpooledTemporaryFile, gettempdir
 from typing import BinaryIO, Final, override
+lazy from tempfile import SpooledTemporaryFile, gettempdir
 
 lazy from gong.history.errors import HistoryError
 lazy from gong.history.memory import MEGABYTE, usable_mb

@@ -7,7 +7,6 @@ whether one of them explains it. In the second case the file is read again, so l
 
 import os
 import re
-import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -15,6 +14,7 @@ from io import BytesIO
 from itertools import islice
 from pathlib import Path
 from typing import Any, BinaryIO, Final
+lazy import shlex
 
 import msgspec
 from msgspec import structs

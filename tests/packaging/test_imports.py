@@ -66,6 +66,7 @@ def test_a_pass_of_a_class_imports_nothing_that_only_explains_other_verdicts(tmp
     assert "gong.checker.doubting.own_models" in loaded  # only a pass gets there
     unneeded = ("explain.explanation", "explain.hard_keys", "support.shrink_steps")
     assert loaded & {f"gong.checker.{name}" for name in unneeded} == set()
+    assert loaded & {"tempfile", "platform"} == set()
 
 
 @pytest.mark.slow
