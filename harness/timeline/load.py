@@ -40,8 +40,8 @@ class Load(NamedTuple):
 
 def loop_gaps_of(history: History) -> list[tuple[int, int]]:
     """Return the periods in which gong's own loop did not run."""
-    values = (each.value for each in history.annotations if each.f == OWN_PAUSES)
-    listed = next((each.get(LOOP_GAPS) for each in values if isinstance(each, dict)), None)
+    values = (each.value for each in history.annotations if isinstance(each.value, dict))
+    listed = next((each[LOOP_GAPS] for each in values if LOOP_GAPS in each), None)
     try:
         return convert(listed or [], list[tuple[int, int]])
     except ValidationError:  # an annotation may have any value, so this one is not gong's
