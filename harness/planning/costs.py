@@ -23,9 +23,9 @@ COSTLY_START_S: Final = ALLOWANCE_MIN_S / 3
 """A start that takes more CPU time would be over a quarter of a run with the usual allowance."""
 NOTABLE_START_S: Final = COSTLY_START_S / 2
 """Many runs use only half of their allowance, so such a start may be over a quarter of a search too."""
-LOAD_PER_START: Final = 4
+LOAD_PER_START: Final = 5
 """A run should take this multiple of a costly start, which tests nothing. With 3, the starts would be
-just a quarter of a search, but some runs have a fixed length."""
+just a quarter of a search, but some runs have a fixed length, and others cost less than their estimate."""
 USUAL_LENGTH_S: Final = 20.0
 _FITTING_ROUNDS: Final = 10
 """More rounds would fit the noise of a few runs, and forget the typical costs from which they start."""

@@ -18,7 +18,7 @@ def costs_after(rest, **fields):
 
 @pytest.mark.parametrize(
     ("rest", "allowance_s"),
-    [(Rest(), 230), (Rest(cpu_s=100), 30), (Rest(seconds=200), 30)],
+    [(Rest(), 290), (Rest(cpu_s=100), 30), (Rest(seconds=200), 30)],
     ids=["makes up for the first run", "fits the CPU time", "fits the time of a busy machine"],
 )
 def test_the_run_after_a_costly_start(rest, allowance_s):
@@ -36,7 +36,7 @@ def test_a_moderate_start_is_costly_if_it_takes_over_a_quarter(start_cpu_s, cpu_
     assert costs.has_costly_start(3) == is_costly
 
 
-@pytest.mark.parametrize(("rest_s", "length_s"), [(1000, 120), (100, 30)])
+@pytest.mark.parametrize(("rest_s", "length_s"), [(1000, 150), (100, 30)])
 def test_a_start_that_only_waits_lengthens_the_runs_in_real_time(rest_s, length_s):
     costs = costs_after(Rest(seconds=rest_s), start_cpu_s=1, start_s=30, cpu_s=3)
     assert costs.has_costly_start(3)
