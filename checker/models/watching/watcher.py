@@ -81,7 +81,8 @@ class Watcher:
         if () not in self.fixed:
             raise Escape(())
         # A deleted read must not create an attribute, which other calls would take for one of the class.
-        self.splitter.tallies.intersection_update(self.fixed[()].detail)
+        root = self.fixed[()]
+        self.splitter.tallies.intersection_update(root.detail if root.base is object else ())
 
     def run(self, action: Action, read: Callable[[Place], Content]) -> Effect:
         """Call the method. `read` is asked once for each entry that it needs, unless that is `fixed`."""

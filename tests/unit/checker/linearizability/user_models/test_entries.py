@@ -1,5 +1,7 @@
 """A class of separate entries is decided without any hint, and the verifier checks that on the plain class."""
 
+import random
+
 import pytest
 from msgspec import structs
 
@@ -117,6 +119,41 @@ def test_a_violation_names_the_entry_the_missed_write_and_the_expected_result():
     ]
     assert found.steps[-1] == Step(rule=Rule.ENTRIES, layout=SPLIT, operations=(3,))
     assert objection(Store, history, deleted=(3,)) is None
+
+
+class Registry(dict):
+    def bind(self, name, value):
+        self[name] = value
+
+
+ON_DICT = {"__setitem__": 2, "setdefault": 2, "pop": 2, "get": 1, "__contains__": 1}
+
+
+@pytest.mark.parametrize(
+    ("kind", "arities"),
+    [
+        (dict, ON_DICT),
+        (Registry, ON_DICT | {"bind": 2}),
+        (set, {"add": 1, "discard": 1, "__contains__": 1}),
+        (list, {"append": 1, "count": 1, "__contains__": 1}),
+    ],
+)
+def test_a_model_that_is_itself_a_container_convicts_only_wrong_results(kind, arities):
+    for seed in range(10):
+        rng, plain, calls = random.Random(seed), kind(), []
+        for f in rng.choices(list(arities), k=20):
+            arguments = rng.choices(range(4), k=arities[f])
+            value = arguments if len(arguments) > 1 else arguments[0]
+            calls.append((f, value, getattr(plain, f)(*arguments)))
+        assert not hasattr(searched(kind, one_by_one(*calls)), "counterexample")
+        wrong = one_by_one(*calls, ("__contains__", 0, 0 not in plain))
+        assert not hasattr(searched(kind, wrong), "order")
+
+
+def test_a_dictionary_as_the_model_is_split():
+    writes = (("__setitem__", value, None) for _, value, _ in WRITES)
+    found = searched(dict, one_by_one(*writes, ("get", "a", 1))).counterexample
+    assert found.explanation.startswith('Stale read: get "a" returned 1')
 
 
 def test_a_read_of_everything_sees_the_order_of_the_plain_dictionary():
