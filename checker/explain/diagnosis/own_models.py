@@ -253,7 +253,9 @@ def _with_sources(
         difference = structs.replace(difference, extra=tuple(extra))
         return Differs(structs.replace(culprit, there=there), difference)
     value, source = next(iter(missed.items()))
-    missing = sorted(difference.missing, key=lambda one: one is not entries[value])
+    first, *others = sorted(difference.missing, key=lambda one: one is not entries[value])
+    optional = _values_in_flight(read, part)
+    missing = [first, *(one for one in others if optional.isdisjoint(scalars(one)))]
     absent = (token(entries[value]),)
     later = (o for o in watched(part) if o.call > (read.return_ or 0) and _shows(o.output, value))
     seen = next(later, None) if is_missed else None
@@ -264,6 +266,18 @@ def _with_sources(
         is_missed=is_missed,
         seen_later=None if seen is None else mention(seen, culprit.model, there=absent),
     )
+
+
+def _values_in_flight(read: Operation, part: Sequence[Operation]) -> set[Value]:
+    """Return the arguments that only concurrent operations have. A correct read may lack those."""
+    earlier: set[Value] = set()
+    concurrent: set[Value] = set()
+    for one in watched(part):
+        if one.return_ is not None and one.return_ < read.call:
+            earlier.update(scalars(one.value))
+        elif one.index != read.index and one.call <= (read.return_ or 0):
+            concurrent.update(scalars(one.value))
+    return concurrent - earlier
 
 
 def _shows(output: Value, value: Value) -> bool:

@@ -11,7 +11,7 @@ from benchmarks.custom_models import everyday_models, plain_models
 from benchmarks.custom_models.crash_histories import WORKLOADS, with_crashes
 from benchmarks.custom_models.plain_histories import stalls
 from gong import ILLEGAL, UNKNOWN, Model
-from gong.checker import Action, Budget, Linearizable, Undecided
+from gong.checker import Action, Budget, Linearizable, Undecided, model_of
 from gong.checker.errors import StepError
 from gong.checker.formal import check
 from gong.checker.linearizability.search.lowering import NativeRun, lower, native_search
@@ -274,6 +274,27 @@ LONG = [f"entry-{number}" for number in range(20)]
 )
 def test_the_explanation_says_what_differs(model, requests, headline):
     assert check(in_turn(*requests), model).counterexample.details.headline == headline
+
+
+def test_an_entry_that_was_still_being_added_is_not_called_lost():
+    class Members:
+        def __init__(self):
+            self.names = set()
+
+        def add(self, name):
+            self.names.add(name)
+
+        def everyone(self):
+            return sorted(self.names)
+
+    history = [
+        operation(0, "add", "lost", call=0, return_=1),
+        operation(1, "add", "kept", call=2, return_=3),
+        operation(2, "add", "late", call=4, return_=6),
+        operation(3, "everyone", None, ["kept"], call=5, return_=7),
+    ]
+    headline = check(history, model_of(Members)).counterexample.details.headline
+    assert headline.endswith('lacks the entry "lost".')
 
 
 def test_the_explanation_shows_a_rejected_result_that_is_null():
