@@ -17,12 +17,7 @@ def group_of(file, markers):
     if "browser" in markers or file.startswith("browser/"):
         return "browser"
     if "process" in markers or file.startswith("process/"):
-        if file.startswith("manual/"):
-            return "harness" if file == "manual/test_tutorial.py" else "manual"
-        if file.startswith("process/virtual/test_virtual_"):
-            return "harness"  # these test the supervisor, so CI must not leave them out
-        folder, _, rest = file.partition("/")
-        return {"process": rest.partition("/")[0], "truth": "truth"}.get(folder, "harness")
+        return _group_of_process_test(file)
     if "slow" not in markers:
         return "medium" if "medium" in markers else "fast"
     if file == "packaging/test_wheel.py":
@@ -33,6 +28,14 @@ def group_of(file, markers):
         return "slow-simulator"
     is_checker = file.partition("/")[2].startswith(("checker/", "history/"))
     return "slow-checker" if is_checker else "slow-other"
+
+
+def _group_of_process_test(file):
+    if file.startswith(("manual/test_tutorial.py", "process/virtual/test_virtual_")):
+        return "harness"  # CI must not leave out the tutorial or the supervisor
+    folder, _, rest = file.partition("/")
+    groups = {"process": rest.partition("/")[0], "manual": "manual", "truth": "truth"}
+    return groups.get(folder, "harness")
 
 
 def pytest_addoption(parser):
