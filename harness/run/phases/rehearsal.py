@@ -1,23 +1,21 @@
 """Try the parts of a user's workload that run last on the beginning of its history, to find their bugs.
 
-An invariant may need the final reads, and a model may get a state that no correct order has, so most
-exceptions prove nothing yet. Two kinds do:
+A model is not tried, because it cannot be confined, and a slow one would hold up the load. An invariant may
+need the final reads, so most exceptions prove nothing yet. Two kinds do:
 
 - A misspelt name is a bug in whichever history it shows.
 - An invariant that raises before it has seen anything that can still change will do so again.
 """
 
 from collections import UserList
-from collections.abc import Callable, Collection, Hashable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from copy import deepcopy
 from functools import partial
+from inspect import isfunction
 from traceback import walk_tb
 from types import ModuleType
 from typing import Any, Final
 
-from gong.checker import ILLEGAL, Action, GuaranteeModel, Model
-from gong.checker.models.built_in import is_built_in
-from gong.harness.errors import UserCodeError
 from gong.harness.run.checks.invariants import findings_of, name_of
 from gong.harness.run.phases.confinement import Abandoned, Confinement
 from gong.harness.user_code import assigned_globals, with_place
@@ -50,8 +48,9 @@ class Rehearsals:
         self._responses += 1
         if self._responses not in _AFTER_RESPONSES:
             return None
+        has_own = any(map(isfunction, self._workload.invariants))  # only those can be confined
         try:
-            history = self._history()
+            history = self._history() if has_own else History(operations=[])
         except HistoryError:  # a client's thread is writing a line
             return None
         return next(bugs_in(self._workload, history, self._methods, self._keys()), None)
@@ -67,9 +66,6 @@ def bugs_in(
     for request in requests:
         if problem := lacking_method(request, methods, workload.file):
             yield problem
-    model = workload.model
-    if isinstance(model, Model) and not (is_built_in(model) or isinstance(model, GuaranteeModel)):
-        yield from _bug(f"the model {model.name}", partial(_replay, model, history))
     for invariant in workload.invariants:
         yield from _bug(f"the invariant {name_of(invariant)}", partial(_check, invariant, history))
 
@@ -81,8 +77,6 @@ def _bug(part: str, call: Callable[[Confinement], None]) -> Iterator[str]:
             call(confinement)
     except Abandoned, RecursionError, MemoryError:
         return
-    except UserCodeError:  # a model has blocked the loop
-        raise
     except (Exception, SystemExit) as error:
         is_certain = not confinement.is_tentative or _is_misspelling(error)
         if is_certain and not confinement.is_abandoned:
@@ -97,7 +91,7 @@ def _is_misspelling(error: BaseException) -> bool:
     if not isinstance(error, AttributeError):
         return False
     is_gong = isinstance(error.obj, ModuleType) and error.obj.__name__ == "gong"
-    is_value = isinstance(error.obj, Action | History | Operation | Outcome)
+    is_value = isinstance(error.obj, History | Operation | Outcome)
     return is_gong or is_value or error.obj is Outcome
 
 
@@ -109,23 +103,6 @@ def _list(
     reads = confinement.copy_of(final)(deepcopy(keys))
     listed = [reads] if isinstance(reads, Request) else [*reads]
     requests += (each for each in listed if isinstance(each, Request))
-
-
-def _replay(original: Model, history: History, confinement: Confinement) -> None:
-    """Apply the successful operations in the order of their calls. A model has no effects."""
-    confinement.is_tentative = True
-    model, states = deepcopy(original), dict[Hashable, Any]()
-    for operation in (each for each in history.operations if each.outcome is Outcome.OK):
-        try:
-            part = model.partition(operation)
-            after = model.after(states.get(part, model.initial), model.action(operation))
-        except Exception as error:
-            cause = error.__cause__ or error
-            if isinstance(cause, UserCodeError) or _is_misspelling(cause):
-                raise cause from None
-            continue
-        if after is not ILLEGAL:
-            states[part] = after
 
 
 def _check(invariant: Invariant, history: History, confinement: Confinement) -> None:

@@ -130,18 +130,3 @@ def test_an_invariant_that_needs_the_end_or_has_effects_is_left_alone(
 def test_a_function_for_the_final_reads_gets_the_keys_so_far(module, body, found):
     said = "".join(bugs(model="counter", final=module(body)["part"]))
     assert said.startswith(found) if found else not said
-
-
-@pytest.mark.parametrize(("fault", "is_bug"), [("typo", True), ("[][0]", False)])
-def test_only_a_misspelt_name_is_certainly_a_bug_of_a_model(module, fault, is_bug):
-    part = module(f"return {fault}")["part"]
-
-    class Tickets(gong.Model):
-        name, initial, steps = "tickets", 0, 0
-
-        def step(self, state, action):
-            self.steps += 1
-            return part(None) if state else 1
-
-    assert len(bugs(model=(model := Tickets()))) == is_bug
-    assert model.steps == 0

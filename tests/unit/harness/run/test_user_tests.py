@@ -193,7 +193,6 @@ def test_a_bug_in_the_adapter_ends_the_load_at_once(old, new, message):
     ("old", "new", "reason"),
     [
         ("operation.output < 1", "operation.outptu < 1", "the invariant positive raised Attr"),
-        ("action.output in", "action.outptu in", "the model tickets raised AttributeError"),
         ("model=", "final=gong.Request('totl'), model=", "the load requested 'totl'"),
     ],
 )
