@@ -203,4 +203,5 @@ def test_a_fix_is_not_verified_without_the_data_or_the_variables(run, tmp_path):
     assert "that failed in FAST." in run("ordinary", *check)["reason"]
     assert "that failed in FAST." in run("ordinary", *check, FAST="")["reason"]
     assert run("ordinary", *check, "--own-environment")["outcome"] == "passed"
-    assert "power-cut affected no data" in run("elsewhere", *check, FAST="1")["reason"]
+    elsewhere = run("elsewhere", *check, "--own-environment", FAST="1")
+    assert "power-cut affected no data" in elsewhere["reason"]

@@ -34,7 +34,7 @@ OF_VIOLATION = [
     "gong.harness.timeline.fault_context.faults_in_words",
     f"{VERDICTS}.request_story",
     f"{VERDICTS}.with_violated_keys",
-    f"{VERDICTS}.frequent_errors",
+    f"{VERDICTS}.errors_behind",
     "gong.harness.run.launch.store_real_shell",
 ]
 AFTER_CONCLUSION = [
