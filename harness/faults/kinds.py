@@ -112,6 +112,9 @@ AT_POINTS: Final[dict[Kind, Kind]] = {
 }
 """At a crash point, these faults become strategies, which go on to crash the recovery."""
 
+OF_ALL_NODES: Final = frozenset({"kill-all", "power-cut-all"})
+"""These faults stop every node, so they always force an election."""
+
 
 def action_of(strategy: Fault, step: Step) -> Action:
     """Return the action that a step of a strategy names. Raises InputError if the step is invalid."""

@@ -14,6 +14,7 @@ from gong.harness.cluster.disk.tripwire import operations_at
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.errors import InputError
 from gong.harness.faults.drills.storm import KINDS as STORM_KINDS
+from gong.harness.faults.kinds import OF_ALL_NODES
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
 from gong.harness.planning.memory import Assignment, Experience
 from gong.harness.planning.options import OPTIONS, partial_options
@@ -38,9 +39,6 @@ _SKIP_MAX: Final = 8
 """Few servers make more file operations for one write."""
 _LATE_S: Final = 0.05
 """The times of a fault in the result and in the history may differ by this much."""
-_OF_ALL_NODES: Final = frozenset({"kill-all", "power-cut-all"})
-"""These faults always force an election. Whether the old leader wins it is as much a part of the schedule
-as any other race, so a check does not discard the runs in which it does. That would double its cost."""
 _OF_ONE_RUN: Final = frozenset({"seed", "time_limit_s", "clients", "keys", "rate", "overlap"})
 """A search chooses these options for each run, to suit its faults."""
 
@@ -85,8 +83,12 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def effects(self) -> list[str]:
-        """The goals that are no steps, but what those have caused."""
-        return [_failover(kind) for kind in self.failovers if kind not in _OF_ALL_NODES]
+        """The goals that are no steps, but what those have caused.
+
+        Whether the old leader wins after a restart of all nodes is a race like any other. To discard the
+        runs in which it does would double the cost of a check.
+        """
+        return [_failover(kind) for kind in self.failovers if kind not in OF_ALL_NODES]
 
     def without(self, goals: Collection[str]) -> Scenario:
         """Return the scenario without the steps that wait for these events."""
