@@ -19,7 +19,7 @@ OUTSIDE: Final = "project/"
 SOURCES: Final = (
     *("*.md", "LICENSE", "docs/**/*", "examples/**/*"),
     *("benchmarks/README.md", "benchmarks/*/README.md", "tests/generated/README.md"),
-    "benchmarks/blind/viewstamped/bugs.md",
+    "benchmarks/blind/*/bugs.md",
     # The README links to the core of the source.
     *("checker/linearizability/search/wing_gong.py", "history/recording/recorder.py"),
     *("node/runtime/replica.py", "node/core/multipaxos/replica.py"),

@@ -181,9 +181,9 @@ def test_a_copy_reads_and_seeks_like_the_text(seed: int, monkeypatch: pytest.Mon
 
 
 def test_a_copy_has_a_bound(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gong.history.files.copies.COPY_BYTES_MAX", 1 << 20)
+    monkeypatch.setattr("gong.history.files.copies.COPY_BYTES_MAX", 1 << 16)
     path = tmp_path / "h.gz"
-    path.write_bytes(gzip.compress(b"\n" * (3 << 20)))
+    path.write_bytes(gzip.compress(b"\n" * (3 << 16)))
     with pytest.raises(HistoryError, match="more than"):
         load(path)
 
