@@ -26,6 +26,7 @@ from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import ALIASES, without
 from gong.harness.report import write_run_report
 from gong.harness.run.display import showing_phase, summary
+from gong.harness.run.early_mistakes import looking_for_mistakes
 from gong.harness.run.job import Job, Reporting
 from gong.harness.run.monitoring import run_monitored
 from gong.harness.run.observations import Observed, Progress
@@ -219,9 +220,13 @@ def perform(
             return await run_cluster(run, directory, progress, check_and_keep)
 
         try:
-            with reporting_full_disk(directory.path), start.supplied(directory.path, runner):
+            with (
+                reporting_full_disk(directory.path),
+                start.supplied(directory.path, runner),
+                looking_for_mistakes(run, directory.history) as watch,
+            ):
                 observed = run_monitored(
-                    run_here_or_in_child, directory, shows_progress=shows_progress
+                    run_here_or_in_child, directory, shows_progress=shows_progress, watch=watch
                 )
             observed = start.remarked(observed)
             _require_space(run, directory)

@@ -22,8 +22,9 @@ def run_monitored(
     directory: RunDirectory,
     *,
     shows_progress: bool,
+    watch: Callable[[Progress], Awaitable[None]] | None = None,
 ) -> Observed:
-    """Run `work` in Trio. It gets the scope of the display, which it may cancel."""
+    """Run `work` in Trio. It gets the scope of the display, which it may cancel. `watch` runs meanwhile."""
     progress, before_s = Progress(), tree_cpu_s(os.getpid())
     start_s = start_cpu_s = 0.0
 
@@ -46,6 +47,8 @@ def run_monitored(
         async with trio.open_nursery() as monitoring:
             monitoring.start_soon(watch_space, directory.path)
             monitoring.start_soon(measure_start)
+            if watch is not None:
+                monitoring.start_soon(watch, progress)
             if shows_progress:
                 monitoring.start_soon(show, display)
             observed = await work(progress, display)

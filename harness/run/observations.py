@@ -166,6 +166,10 @@ class Progress:
     ballot: str = ""
     early_failure: str | None = None
     """The failure because of which the load ends before its time limit."""
+    methods: Sequence[str] = ()
+    """The methods of the client, once a user's own workload has begun."""
+    mistake: str | None = None
+    """The bug that `gong.harness.run.early_mistakes` has found in that workload."""
     fault_stats: FaultStats = field(default_factory=FaultStats)
     streaming: Streaming = field(default_factory=Streaming)
 

@@ -5,8 +5,7 @@ from collections.abc import Iterable
 from gong.harness.cluster.clients import Client
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.run.checks.mistakes import missing_return
-from gong.harness.run.observations import ClientOutline
-from gong.harness.run.phases.rehearsal import Rehearsals
+from gong.harness.run.observations import ClientOutline, Progress
 from gong.harness.run.topology import Topology
 from gong.history import Ok, Response
 
@@ -20,12 +19,12 @@ class Bugs:
         topology: Topology,
         outline: ClientOutline,
         reads: Iterable[str],
-        rehearsals: Rehearsals | None,
+        progress: Progress,
     ) -> None:
         """`reads` are the operations that must return a result."""
         self._cluster, self._owner, self._outline = cluster, topology.terms.client, outline
         self._unanswered = set(reads)
-        self._rehearsals = rehearsals
+        self._progress = progress
 
     def after(self, client: Client, f: str, response: Response) -> str | None:
         """Describe the first bug, if there is one once this response has arrived."""
@@ -35,4 +34,4 @@ class Bugs:
                 client.defects.append(problem)
         if defects := client.defects or self._cluster.defects:
             return f"the {self._owner} has a bug: {defects[0]}"
-        return self._rehearsals.after_response() if self._rehearsals else None
+        return self._progress.mistake

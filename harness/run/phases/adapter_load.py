@@ -17,7 +17,6 @@ from gong.harness.run.phases.control import LoadControl
 from gong.harness.run.phases.load import play_load, with_write_once_keys, write_load_log
 from gong.harness.run.phases.maintenance import maintaining
 from gong.harness.run.phases.recovery import Recovery
-from gong.harness.run.phases.rehearsal import Rehearsals
 from gong.harness.run.phases.responses import Responses
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
@@ -67,7 +66,8 @@ def begin_load(
 ) -> Loading:
     """Begin to follow the responses of these clients, and generate their load."""
     workload = ready.workload
-    rehearsals = _rehearsals_of(workload, context, control)
+    if isinstance(workload.load, CustomLoad):
+        context.progress.methods = sorted(workload.load.methods)
     responses = Responses(
         workload,
         context,
@@ -75,7 +75,7 @@ def begin_load(
         service=service,
         sole_writer=cluster.sole_writer,
         client_type=type(ready.client),
-        bugs=Bugs(cluster, topology, ready.outline, ready.reads, rehearsals),
+        bugs=Bugs(cluster, topology, ready.outline, ready.reads, context.progress),
         stop=control.stop,
     )
     return Loading(
@@ -114,17 +114,6 @@ def _load_for(
             accesses=workload.accesses,
         )
     return load
-
-
-def _rehearsals_of(
-    fitted: Workload, context: RunContext, control: LoadControl
-) -> Rehearsals | None:
-    """Return what looks for bugs in a user's workload. A pytest test ends its loads itself."""
-    own, options = context.test.own_workload, context.options
-    if own is None or options.test == PYTEST or options.full_length:
-        return None
-    assert isinstance(fitted.load, CustomLoad)
-    return Rehearsals(own, fitted.load.methods, context.history, lambda: control.keys)
 
 
 @asynccontextmanager

@@ -146,7 +146,7 @@ async def _run(run: PreparedRun, folder: Path) -> Observed:
         return progress.waits_for != published
 
     async def publish(file: int) -> None:
-        names = ("phase", "waits_for", "ok", "failed", "unknown", "leader")
+        names = ("phase", "waits_for", "ok", "failed", "unknown", "leader", "methods")
         began = trio.current_time()
         while True:
             shown = PublishedProgress(

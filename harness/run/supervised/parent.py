@@ -79,6 +79,7 @@ async def run_virtually(
     observed = ending or Observed(remarks=_unfinished(report, folder))
     remarks, environment, virtual_time = observed.remarks, environment_of(run), None
     is_spent = watch.is_spent and _note_cost(remarks, ending, run.allowance)
+    is_mistaken = _note_mistake(remarks, ending, progress)
     is_hung = _note_busy_thread(remarks, watch.longest)
     _prepare_for_checks(run, directory, ending, remarks, signals)
     _remark_on_inputs(remarks, folder, environment, runner)
@@ -92,7 +93,7 @@ async def run_virtually(
             directory,
             report,
             environment,
-            was_interrupted=bool(signals) or is_hung or is_spent,
+            was_interrupted=bool(signals) or is_hung or is_spent or is_mistaken,
             had_evictions=had_evictions,
         )
     withheld = [*supervisor.job_variables()]
@@ -121,6 +122,14 @@ def _note_cost(remarks: Remarks, ending: Observed | None, allowance: Allowance) 
         "other runs of the search. A replay has no such limit"
     )
     remarks.problem_kind, remarks.signal = Kind.COSTLY_RUN, None
+    return True
+
+
+def _note_mistake(remarks: Remarks, ending: Observed | None, progress: Progress) -> bool:
+    """Return whether gong has ended the run for a mistake in the test. It may have finished first."""
+    if progress.mistake is None or (ending is not None and remarks.signal is None):
+        return False
+    remarks.problem, remarks.problem_kind, remarks.signal = progress.mistake, Kind.MISTAKE, None
     return True
 
 
@@ -172,6 +181,7 @@ async def run_in_sandbox(
     ending = child.read_ending(directory.path)
     problem = f"gong's runner ended unexpectedly{last_output(folder)}"
     observed = ending or Observed(remarks=Remarks(problem))
+    _note_mistake(observed.remarks, ending, progress)
     _prepare_for_checks(run, directory, ending, observed.remarks, signals)
     shutil.rmtree(folder)  # it would mark a run that can be repeated exactly
     return observed

@@ -8,6 +8,7 @@ from typing import BinaryIO, Final
 import trio
 
 from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.concurrency.waiting import until
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.formatting.terminal import echo
 from gong.harness.run.display import REFRESH_S
@@ -31,8 +32,8 @@ async def run_child(
 ) -> list[int]:
     """Start the child and wait for its end. Return the signals that have interrupted it.
 
-    If the `watch` finds that the run hangs or costs too much, the child is asked to stop, and is killed
-    soon afterwards.
+    If the test has a mistake, or the `watch` finds that the run hangs or costs too much, the child is
+    asked to stop, and is killed soon afterwards.
     """
     signals: list[int] = []
     with (folder / _OUTPUT).open("ab") as output, (folder / _OUTPUT).open("rb") as printed:
@@ -49,11 +50,15 @@ async def run_child(
             await trio.sleep(_HUNG_STOP_TIMEOUT_S)
             process.kill()
 
+        async def wait_mistake(_: int) -> None:
+            await until(lambda: progress.mistake)
+
         try:
             async with until_signal(interrupt):
                 try:
                     with bare_errors():
                         async with trio.open_nursery() as watching:
+                            watching.start_soon(end_after, wait_mistake)
                             if watch is not None:
                                 watching.start_soon(end_after, watch.wait_hung)
                                 watching.start_soon(end_after, watch.wait_spent)

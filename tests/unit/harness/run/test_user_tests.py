@@ -193,15 +193,27 @@ def test_a_bug_in_the_adapter_ends_the_load_at_once(old, new, message):
     ("old", "new", "reason"),
     [
         ("operation.output < 1", "operation.outptu < 1", "the invariant positive raised Attr"),
+        ("action.output in", "action.outptu in", "the model tickets raised AttributeError"),
+        ("return state + 1", "return state + '1'", "the model tickets raised TypeError"),
         ("model=", "final=gong.Request('totl'), model=", "the load requested 'totl'"),
+        ("model=", "final=lambda _: gong.Request('totl'), model=", "the load requested 'totl'"),
     ],
 )
 def test_a_typo_in_a_part_that_runs_last_ends_the_load_at_once(old, new, reason):
-    Path("tickets.py").write_text(SOURCE.replace(old, new).replace("take, 20", "take, 5000"))
-    result = gong.run(loaded()).result
+    Path("tickets.py").write_text(SOURCE.replace(old, new).replace("limit(take, 20)", "take"))
+    result = gong.run(loaded(), rate=100, time_limit_s=3600).result
     assert result["reason"].startswith(reason)
     assert result["findings"][0]["kind"] == "mistake in the test"
-    assert result["operations"] < 10
+    assert result["operations"] < 1000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("delay", ["__import__('time').sleep(3600)", "while True: pass"])
+def test_a_run_does_not_wait_for_the_early_try_of_its_model(delay):
+    early = f"if os.getpid() != PID:\n            {delay}\n        return state + 1"
+    source = SOURCE.replace("return state + 1", early)
+    Path("tickets.py").write_text(f"import os\nPID = os.getpid()\n{source}")
+    gong.run(loaded(), rate=20).assert_passed()
 
 
 @pytest.mark.slow
