@@ -6,7 +6,7 @@ from typing import Final
 DEPTH_MAX: Final = 200
 """The maximum nesting depth: more than any history needs, and safe for recursive code."""
 
-_NEXT_BRACKET: Final = re.compile(
+NEXT_BRACKET: Final = re.compile(
     rb"""[^"\[\]{}]*+(?:"(?:[^"\\]++|\\.)*+"[^"\[\]{}]*+)*+([\[\]{}"]|\Z)""", re.DOTALL
 )
 """Matches from any position outside a JSON string up to the next bracket that is not in a string.
@@ -29,7 +29,7 @@ def is_too_deep(text: bytes) -> bool:
     if text.count(b"[") + text.count(b"{") <= DEPTH_MAX:
         return False
     depth = 0
-    for found in _NEXT_BRACKET.finditer(text):
+    for found in NEXT_BRACKET.finditer(text):
         if found[1] in _OPENING:
             depth += 1
             if depth > DEPTH_MAX:
@@ -46,7 +46,7 @@ def end_of(text: bytes, begin: int) -> int | None:
     if (flat := _FLAT.match(text, begin)) is not None:
         return flat.end()
     depth = 0
-    for found in _NEXT_BRACKET.finditer(text, begin):
+    for found in NEXT_BRACKET.finditer(text, begin):
         if found[1] in _OPENING:
             depth += 1
         elif found[1] in _CLOSING:

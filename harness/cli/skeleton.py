@@ -18,6 +18,7 @@ lazy from gong.harness.formatting.text import visible
 lazy from gong.history.errors import HistoryError, NeedsRest
 lazy from gong.history.files.opening import Source, head_of, opened
 lazy from gong.history.formats import recognise
+lazy from gong.history.formats.beginnings import is_large_copy
 lazy from gong.history.formats.extra_fields import is_known_field
 lazy from gong.history.formats.own_records import records_in
 lazy from gong.history.formats.reader import FIELDS
@@ -49,6 +50,7 @@ def skeleton_for(file: str, *, was_loaded: bool, model: str | None) -> str | Non
         with opened(file, []) as content:
             head = head_of(content).decode(errors="replace")
             beginning = content.read(_TEXT_BYTES) + content.readline(_TEXT_BYTES)
+            is_large = is_large_copy(content)
     except HistoryError:  # it is not text, and the refusal says what it is
         return None
     name = recognise(head)
@@ -58,7 +60,8 @@ def skeleton_for(file: str, *, was_loaded: bool, model: str | None) -> str | Non
     try:
         sample += _first_records(BytesIO(beginning))
     except NeedsRest:
-        if not sample and name not in (None, "csv"):  # an outer object may hold the records
+        # An outer object may hold the records.
+        if not (sample or is_large) and name not in (None, "csv"):
             with suppress(HistoryError):
                 sample += _first_records(file)
     except HistoryError:  # the refusal names a damaged record

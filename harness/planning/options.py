@@ -247,7 +247,7 @@ class Options:
         False,
         VERDICT,
         "Let the load go on until the time limit, even if a stack has already failed. gong then "
-        "reads the effects only before and after the load, and tries the invariants only at "
+        "reads the effects only before and after the load, and tries invariants and models only at "
         "the end.",
     )
     check_time_limit_s: float | None = option(

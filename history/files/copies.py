@@ -1,10 +1,12 @@
 """Make temporary copies of input that cannot be read in place: compressed, piped or re-encoded.
 
 A copy grows only as far as it is read, so a file that its first lines rule out is never stored whole.
+If the input is a regular file, `unstored` goes through all of it without making the copy grow.
 """
 
 import os
-from collections.abc import Buffer, Iterable, Iterator
+from collections.abc import Buffer, Callable, Generator, Iterable, Iterator
+from contextlib import closing, contextmanager
 from io import BufferedReader, RawIOBase
 from typing import BinaryIO, Final, override
 lazy from tempfile import SpooledTemporaryFile, gettempdir
@@ -22,22 +24,36 @@ _LINE_MB_MAX: Final = 1 << 10
 """No reader accepts a longer line."""
 
 
+type _Again = Callable[[], Generator[bytes]]
+
+
 def streamed(chunks: Iterable[bytes]) -> BinaryIO:
     """Return the chunks as a file that can be read once."""
     return BufferedReader(_Stream(chunks))
 
 
-def copied(chunks: Iterable[bytes]) -> BinaryIO:
-    """Return the chunks as a seekable file, which the caller closes.
+def copied(chunks: Iterable[bytes], again: _Again | None = None) -> BinaryIO:
+    """Return the chunks as a seekable file, which the caller closes. `again` produces them anew.
 
     Its methods raise the HistoryError of the chunks, or one if the copy cannot be written.
     """
-    return BufferedReader(_Copy(chunks))
+    return BufferedReader(_Copy(chunks, again))
 
 
 def is_copy(file: BinaryIO) -> bool:
     """Return whether `copied` has made a file, so that reading it stores it."""
     return isinstance(getattr(file, "raw", None), _Copy)
+
+
+@contextmanager
+def unstored(copy: BinaryIO) -> Iterator[BinaryIO | None]:
+    """Yield the whole content of a copy as a stream, or None for a pipe. Do not read the copy meanwhile."""
+    raw = getattr(copy, "raw", None)
+    if not isinstance(raw, _Copy) or raw.again is None:
+        yield None
+        return
+    with closing(raw.again()) as chunks:
+        yield streamed(chunks)
 
 
 def size_up_to(file: BinaryIO, limit: int) -> int | None:
@@ -85,8 +101,8 @@ class _Stream(RawIOBase):
 
 
 class _Copy(RawIOBase):
-    def __init__(self, chunks: Iterable[bytes]) -> None:
-        self._chunks = filter(None, chunks)
+    def __init__(self, chunks: Iterable[bytes], again: _Again | None) -> None:
+        self._chunks, self.again = filter(None, chunks), again
         self._stored = SpooledTemporaryFile(_MEMORY_BYTES_MAX)  # noqa: SIM115 - `close` closes it
         self._size = self._position = 0
         self._error: Exception | None = None

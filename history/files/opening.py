@@ -9,7 +9,7 @@ import codecs
 import os
 import re
 import stat
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from io import TextIOBase
 from itertools import chain
@@ -128,6 +128,22 @@ class _Content:
 
 def _plain(file: BinaryIO, closing: ExitStack, warnings: list[str], *, is_text: bool) -> BinaryIO:
     """Normalise the file. Most files need no conversion, and therefore no copy."""
+    start = file.tell() if file.seekable() else None
+
+    def again() -> Generator[bytes]:
+        position = file.tell()
+        file.seek(start or 0)
+        try:
+            yield from _converted(file, [], is_text=is_text).chunks
+        finally:
+            file.seek(position)
+
+    if not (content := _converted(file, warnings, is_text=is_text)).needs_copy:
+        return file
+    return closing.enter_context(copies.copied(content.chunks, None if start is None else again))
+
+
+def _converted(file: BinaryIO, warnings: list[str], *, is_text: bool) -> _Content:
     content = _Content(file)
     if (unpack := decompressor_for(content.head)) is not None:
         content.convert(copies.bounded(_unpacked(unpack(copies.streamed(content.chunks)))))
@@ -138,7 +154,7 @@ def _plain(file: BinaryIO, closing: ExitStack, warnings: list[str], *, is_text: 
         before, zero, _ = content.head.partition(b"\0")
         if zero:
             raise HistoryError(_NOT_TEXT.format("it has a zero byte"), before.count(b"\n") + 1)
-    return closing.enter_context(copies.copied(content.chunks)) if content.needs_copy else file
+    return content
 
 
 def _convert_to_utf8_lines(content: _Content) -> None:

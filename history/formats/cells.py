@@ -150,8 +150,11 @@ def may_be_confusable(text: str) -> bool:
     return _FRACTION.search(text) is not None
 
 
-def confusable(cells: Collection[str]) -> set[str]:
-    """Return the spellings of numbers in these cells that `plain_value` must keep apart."""
+def confusable(cells: Collection[str], *, are_all: bool = True) -> set[str]:
+    """Return the spellings of numbers in these cells that `plain_value` must keep apart.
+
+    Without `are_all`, also return those that further cells could add.
+    """
     if not any(map(_FRACTION.search, cells)):
         return set()
     numbers: dict[str, int | float] = {}
@@ -160,7 +163,7 @@ def confusable(cells: Collection[str]) -> set[str]:
             for atom in _atoms([_SPELLED.decode(cell)]):
                 if type(atom) in (int, _Number):
                     numbers[str(atom)] = _number(str(atom))
-    return _merged(numbers)
+    return _merged(numbers if are_all else numbers | {str(each): each for each in numbers.values()})
 
 
 def _merged(numbers: Mapping[str, int | float]) -> set[str]:

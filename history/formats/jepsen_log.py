@@ -31,6 +31,9 @@ lazy from gong.history.schema.header import Records
 lazy from gong.history.schema.readings import split
 
 NAME: Final = "jepsen-log"
+NO_OPERATIONS: Final = (
+    "the log contains no operations; history.edn in the same folder has all of them"
+)
 
 _LEVEL: Final = r"(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)"
 _OLDEST: Final = rf"{_LEVEL}\s+[\w.$-]+\s+-(?:\s|$)"
@@ -79,9 +82,7 @@ def read(file: BinaryIO, *, source: str | None = None, keyed: bool | None = None
         source=source, format=NAME, warnings=warnings, ranked_by_time=False, has_times=False,
     )  # fmt: skip
     if not history.operations:
-        warnings.append(
-            "the log contains no operations; history.edn in the same folder has all of them"
-        )
+        warnings.append(NO_OPERATIONS)
     if lines.has_floats:
         history = jepsen.noting_twin_numbers(history)
     return split(history, keyed) if lines.is_oldest else split(history, keyed, jepsen.as_in_knossos)

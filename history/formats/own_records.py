@@ -3,20 +3,25 @@
 import os
 import re
 from collections.abc import Callable, Generator, Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from contextvars import ContextVar
+from io import BytesIO
+from itertools import islice
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
 from gong.history.formats import awdit, jepsen_log, json_text, limo, plume, tables, text
-lazy from gong.history.errors import HistoryError, ReadingDoubt, log_note
+lazy from gong.history.errors import HistoryError, NeedsRest, ReadingDoubt, log_note
 lazy from gong.history.files.directories import history_in
 lazy from gong.history.files.opening import CBOR_MAGIC, Source, head_of, is_cbor, name_of, opened
+lazy from gong.history.formats.beginnings import beginning_of, check_beginning, is_large_copy
 lazy from gong.history.formats.detect import CBOR, recognise
 lazy from gong.history.formats.extra_fields import EDN, LINE_FORMATS, records_of
 lazy from gong.history.schema.header import VERSION, Records
 
 _EDN_MAP: Final = re.compile(rb"(?:[\s,\[(]|;[^\n]*+|#[\w./-]++)*+\{\s*+:")
+
+_FIRST_RECORDS: Final = 20
 
 OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]]] = {
     module.NAME: module.records for module in (awdit, jepsen_log, limo, plume)
@@ -68,13 +73,48 @@ def _records_of(file: BinaryIO, source: str, warnings: list[str]) -> Records:
     name = recognise(head.decode(errors="replace"))
     if head.startswith(CBOR_MAGIC) or is_cbor(source):
         name = CBOR
-    elif name in OF_TEXT:
-        return OF_TEXT[name](text.decoded(text.read_rest(file, source), source), source, warnings)
+    elif name is not None and name in OF_TEXT:
+        if is_large_copy(file):
+            check_beginning(file, name, source, key_fields=(), mapping=None)
+        return OF_TEXT[name](_text_of(file, source), source, warnings)
     elif _EDN_MAP.match(head):
         return records_of(file, EDN, source, warnings)
     elif head and not head.startswith((b"{", b"["), json_text.skip(head, 0)):
-        return tables.plain_records(text.decoded(text.read_rest(file, source), source), warnings)
+        return _beginning_first(
+            file,
+            lambda part: tables.settled_records(_text_of(part, source)),
+            lambda: tables.plain_records(_text_of(file, source), warnings),
+            has_brackets=False,
+        )
     elif name not in LINE_FORMATS:
         name = json_text.NAME
-    found = records_of(file, name, source, warnings)
+    if name == json_text.NAME and head.startswith(b"["):
+        found = _beginning_first(
+            file,
+            lambda part: records_of(part, json_text.NAME, source, []),
+            lambda: records_of(file, json_text.NAME, source, warnings),
+            has_brackets=True,
+        )
+    else:
+        found = records_of(file, name, source, warnings)
     return (pair for pair in found if pair[1].get("history") != VERSION)  # not the header
+
+
+def _text_of(file: BinaryIO, source: str) -> str:
+    return text.decoded(text.read_rest(file, source), source)
+
+
+def _beginning_first(
+    file: BinaryIO,
+    of_part: Callable[[BinaryIO], Records],
+    of_whole: Callable[[], Records],
+    *,
+    has_brackets: bool,
+) -> Records:
+    """Let a reader fail on the first records of a large compressed file, before the rest is stored."""
+    first: list[tuple[int, Any]] = []
+    if is_large_copy(file) and (part := beginning_of(file, has_brackets=has_brackets)):
+        with suppress(NeedsRest):
+            first += islice(of_part(BytesIO(part)), _FIRST_RECORDS)
+    yield from first
+    yield from islice(of_whole(), len(first), None)

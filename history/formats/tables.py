@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from io import StringIO
-from itertools import batched, chain, compress, islice, repeat, starmap, zip_longest
+from itertools import batched, chain, compress, islice, repeat, starmap, takewhile, zip_longest
 from typing import Any, BinaryIO, Final, NamedTuple
 
 import msgspec
@@ -123,7 +123,17 @@ def _table(
     return _whole_rows(text, header, warnings), header
 
 
-def plain_records(text: str, warnings: list[str]) -> Iterator[tuple[int, Record]]:
+def settled_records(beginning: str) -> Iterator[tuple[int, Record]]:
+    """Yield the first `plain_records` of a table, up to one whose values depend on further rows."""
+    both = zip(
+        plain_records(beginning, []), plain_records(beginning, [], is_whole=False), strict=True
+    )
+    return (own for own, _ in takewhile(lambda pair: pair[0] == pair[1], both))
+
+
+def plain_records(
+    text: str, warnings: list[str], *, is_whole: bool = True
+) -> Iterator[tuple[int, Record]]:
     """Yield the rows of any table. Each cell is decoded on its own, whatever its column is called."""
     if (header := _any_header(text[:_HEAD_CHARACTERS])) is None:
         raise HistoryError(
@@ -137,7 +147,7 @@ def plain_records(text: str, warnings: list[str]) -> Iterator[tuple[int, Record]
     spellings: set[str] = set()
     for batch in _batches(text, header) if may_be_confusable(text) else ():
         spellings.update(*compress(batch.columns, compared))
-    texts = confusable([*filter(None, spellings)])
+    texts = confusable([*filter(None, spellings)], are_all=is_whole)
     for lines, columns in _batches(text, header):
         for line, extra in zip(lines, zip(*columns[len(names) :], strict=True), strict=False):
             if any(extra):
