@@ -156,7 +156,7 @@ class ExactShrinking:
                 self._original, self._lighter = stored, Path(str(attempt.run))
                 self._lowered_rate = options["rate"]
                 return self._search_from(attempt, parts, began, schedules)
-        cuts = [*stored.cuts()][:1] if stored else []
+        cuts = [*stored.cuts(is_first_run=True)][:1] if stored else []
         for changes in (*(stored.without(cut) for cut in cuts if stored), None):
             began = trio.current_time()
             attempt, parts = await self._perform(changes)

@@ -18,7 +18,8 @@ from gong.harness.shrink.search import Attempt
 from gong.harness.workers.budget import Budget
 
 _PATIENCE: Final = 3
-"""A candidate gets its next schedule after this many other candidates have had theirs."""
+"""A candidate gets its next schedule after this many other candidates have had theirs. One that
+drops the earlier trials does not wait, because all its schedules together cost about one whole run."""
 _VAIN_TRIES: Final = 8
 """Once the faults are settled, so many tries for each schedule must remove a tenth of the requests.
 Trying each of the rest would take many minutes, and tell the user little."""
@@ -115,7 +116,7 @@ class ExactSearch:
             requests = {each.name for each in self.best.requests}
             first = dict.fromkeys(takewhile(lambda r: not r.parts & requests, first)) or first
         tries = [
-            (place + _PATIENCE * schedule, removal, schedule)
+            (place + (0 if removal.is_hurried else _PATIENCE) * schedule, removal, schedule)
             for place, removal in enumerate(first)
             for schedule in range(self._tries[removal], self._schedules(removal, effort))
         ]

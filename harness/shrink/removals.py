@@ -147,13 +147,17 @@ class Parts:
         yield self._all_but(least_likely)
         yield from _halves(faults)
 
-    def cuts(self) -> Iterator[Removal]:
-        """Yield earlier ends. Nothing changes before an end, so these are the most likely to fail again."""
+    def cuts(self, *, is_first_run: bool = False) -> Iterator[Removal]:
+        """Yield earlier ends. Nothing changes before an end, so these are the most likely to fail again.
+
+        The first run is needed anyway, so any cut is worth making in it.
+        """
         seen_s = inf if self.failed_at_s is None else self.failed_at_s
         if seen_s < self.load_s:
             ending = _ending(seen_s)
             saves_fault = any(each.start_s > ending.end_s for each in self.faults)
-            if saves_fault or ending.end_s < (1 - _WORTH_A_CUT) * self.load_s:
+            is_large = saves_fault or ending.end_s < (1 - _WORTH_A_CUT) * self.load_s
+            if is_large or (is_first_run and self._is_early(ending)):
                 yield ending
         elif not self.suspects:
             # Only the final checks have seen the failure, so a bisection finds its last trial.

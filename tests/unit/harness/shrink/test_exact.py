@@ -132,6 +132,20 @@ def test_the_fault_during_which_a_write_was_lost_is_tried_alone_and_early():
     assert in_place.faults == (GIVEN.faults[5],)
 
 
+def test_the_first_run_cuts_even_a_short_time_after_the_failure():
+    parts = dataclasses.replace(GIVEN, failed_at_s=8.95)
+    assert not [*parts.cuts()]
+    assert [each.end_s for each in parts.cuts(is_first_run=True)] == [9]
+
+
+async def test_the_last_trial_gets_all_its_schedules_before_any_long_run(autojump_clock):
+    late = msgspec.structs.replace(GIVEN.faults[1], start_s=90.0)
+    given = dataclasses.replace(GIVEN, faults=(GIVEN.faults[0], late), load_s=92.0, failed_at_s=91)
+    lengths = []
+    await shrunk(lambda parts: lengths.append(parts.load_s), given=given, jobs=1)
+    assert lengths[:4] == [6, 6, 6, 94]
+
+
 def test_all_steps_of_a_kind_are_removed_at_once():
     kinds = ["pause", "kill", "pause", "kill"]
     steps = tuple(Step(kind=kind, seed=seed) for seed, kind in enumerate(kinds))
