@@ -15,15 +15,20 @@ from io import BytesIO
 from itertools import islice
 from typing import BinaryIO, Final
 
+from gong.history.formats import awdit, jepsen_log, limo, plume
 lazy from gong.history.errors import HistoryError, NeedsRest
 lazy from gong.history.files.copies import is_copy, size_up_to, unstored
-lazy from gong.history.formats import extra_fields, jepsen_edn, jepsen_log, kv_edn_lines, porcupine
-lazy from gong.history.formats.own_records import OF_TEXT
+lazy from gong.history.formats import extra_fields, jepsen_edn, kv_edn_lines, porcupine
 lazy from gong.history.formats.places import parts_with_records
 lazy from gong.history.formats.text import decoded, read_rest
 lazy from gong.history.schema.header import Records
 lazy from gong.history.schema.mapping import FieldMap
 lazy from gong.history.schema.records import read_records
+
+OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]]] = {
+    module.NAME: module.records for module in (awdit, jepsen_log, limo, plume)
+}
+"""The parsers of the formats whose lines have no named fields."""
 
 _BYTES: Final = 1 << 18
 _RECORDS: Final = 20
@@ -111,7 +116,8 @@ def _require_record(
                 reasons.append(why.message)
     example = f"; for example, {reasons[0]}" if reasons else ""
     raise HistoryError(
-        f"the first JSON object is neither an operation nor an event, and has no array of them{example}"
+        f"the first JSON object is neither an operation nor an event, and has no array of them"
+        f"{example}"
     )
 
 

@@ -10,11 +10,16 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
-from gong.history.formats import awdit, jepsen_log, json_text, limo, plume, tables, text
+from gong.history.formats import json_text, tables, text
 lazy from gong.history.errors import HistoryError, NeedsRest, ReadingDoubt, log_note
 lazy from gong.history.files.directories import history_in
 lazy from gong.history.files.opening import CBOR_MAGIC, Source, head_of, is_cbor, name_of, opened
-lazy from gong.history.formats.beginnings import beginning_of, check_beginning, is_large_copy
+lazy from gong.history.formats.beginnings import (
+    OF_TEXT,
+    beginning_of,
+    check_beginning,
+    is_large_copy,
+)
 lazy from gong.history.formats.detect import CBOR, recognise
 lazy from gong.history.formats.extra_fields import EDN, LINE_FORMATS, records_of
 lazy from gong.history.schema.header import VERSION, Records
@@ -22,11 +27,6 @@ lazy from gong.history.schema.header import VERSION, Records
 _EDN_MAP: Final = re.compile(rb"(?:[\s,\[(]|;[^\n]*+|#[\w./-]++)*+\{\s*+:")
 
 _FIRST_RECORDS: Final = 20
-
-OF_TEXT: Final[dict[str | None, Callable[[str, str | None, list[str]], Records]]] = {
-    module.NAME: module.records for module in (awdit, jepsen_log, limo, plume)
-}
-"""The parsers of the formats whose lines have no named fields."""
 
 type Watcher = Callable[[str, Records], Records]
 

@@ -29,6 +29,7 @@ from gong.harness.run.checks.invariants import findings_of, name_of
 from gong.harness.run.phases.confinement import Abandoned, Confinement, is_constant
 from gong.harness.user_code import assigned_globals, with_place
 from gong.harness.workloads import Request, Workload
+from gong.harness.workloads.custom import model_of
 from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.workload import Invariant, given_final
 from gong.history import History, Operation, Outcome
@@ -46,8 +47,8 @@ def parts_of(workload: Workload, *, is_linearizable: bool) -> list[tuple[str, _T
         parts.append(("the function for the final reads", partial(_list, final)))
     own = (each for each in workload.invariants if not isinstance(each, Effects))
     parts += ((f"the invariant {name_of(each)}", partial(_check, each)) for each in own)
-    model = workload.model
-    if isinstance(model, Model) and not (is_built_in(model) or isinstance(model, GuaranteeModel)):
+    model = model_of(workload)
+    if model is not None and not (is_built_in(model) or isinstance(model, GuaranteeModel)):
         parts.append((f"the model {model.name}", partial(_replay, model, is_linearizable)))
     return parts
 

@@ -142,7 +142,7 @@ async def test_the_last_trial_gets_all_its_schedules_before_any_long_run(autojum
     late = msgspec.structs.replace(GIVEN.faults[1], start_s=90.0)
     given = dataclasses.replace(GIVEN, faults=(GIVEN.faults[0], late), load_s=92.0, failed_at_s=91)
     lengths = []
-    await shrunk(lambda parts: lengths.append(parts.load_s), given=given, jobs=1)
+    await shrunk(lambda p: lengths.append(p.load_s), given=given, jobs=1, stopped_by="stagnation")
     assert lengths[:4] == [6, 6, 6, 94]
 
 
