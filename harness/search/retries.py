@@ -316,6 +316,11 @@ class Retry:
             return f"the failure followed {missed[0]}, which did not occur in {runs}"
         later = [goal for goal in missed[1:] if goal not in {*own, *self.scenario.effects}]
         more = f", nor {count_of(len(later), 'later step')}" if later else ""
+        if self.recurrence.run_cpu_s and not self.recurrence.runs:
+            return (
+                f"{runs} did not reach {missed[0]}{more}. `gong shrink` could not repeat the "
+                "failure with new schedules either, so undo the fix and shrink the run further"
+            )
         return f"the code no longer reaches the steps: {runs} did not reach {missed[0]}{more}"
 
     @property

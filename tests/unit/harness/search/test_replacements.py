@@ -70,6 +70,12 @@ def test_a_call_that_is_gone_without_a_regular_successor_shows_no_fix(calls):
     assert "no longer reaches" in retry.why_untested()
 
 
+def test_the_fix_is_not_blamed_for_steps_that_were_missed_before_it_too():
+    retry, _ = checked({"DELETE a": 50})
+    retry.recurrence = Recurrence(run_cpu_s=5.0)
+    assert retry.why_untested().endswith("undo the fix and shrink the run further")
+
+
 def test_the_write_gets_the_fault_if_a_fix_has_dropped_the_read_before_it():
     at = replace(STEP.at, point=STEP.at.point.replace("INSERT", "SELECT"))
     entry = replace(ENTRY, steps=(replace(STEP, at=at),))
