@@ -66,7 +66,8 @@ class Columns:
     def __init__(self, native: _native.Columns) -> None:
         self.native: Final = native
         """The arrays; they live as long as any view of them."""
-        self.operation_class = Operation
+        self.create: Callable[..., Operation] = Operation
+        """Creates an operation from its fields."""
         self._texts: dict[int, Value] = {}
 
     def __len__(self) -> int:
@@ -271,7 +272,7 @@ class Columns:
             index, process, f, key, argument, output, outcome, call, return_, call_time,
             return_time, stored_time, session, seq, node, error, stamp, line, column,
         ) in rows:  # fmt: skip
-            yield self.operation_class(
+            yield self.create(
                 index=index,
                 process=process,
                 f=names[f],

@@ -9,6 +9,7 @@ lazy from gong.history.columns import Columns
 lazy from gong.history.errors import ReadingDoubt
 lazy from gong.history.event import Event, Value
 lazy from gong.history.pairing import pair
+lazy from gong.history.schema.readings import other_reading
 
 Watch = Callable[[Iterable[Any]], Iterable[Any]]
 """Passes items through, and may raise an exception to end a long read."""
@@ -86,7 +87,7 @@ class History:
     @property
     def other_reading(self) -> History | None:
         """The same history with whole values, if its operations were split by keys without a declaration."""
-        return getattr(self.operations, "other_reading", None)
+        return other_reading(self)
 
     @property
     def doubts(self) -> list[ReadingDoubt]:

@@ -6,7 +6,7 @@ from typing import Protocol
 
 lazy from gong.history import History, Operation
 lazy from gong.history.columns import OperationsView
-lazy from gong.history.schema.readings import is_unconfirmed
+lazy from gong.history.schema.readings import is_marked
 
 
 class HasOperations(Protocol):
@@ -46,6 +46,6 @@ def _begin_to_read(
 ) -> tuple[list[Operation], Iterator[Operation] | None]:
     """Read all operations only if a model has to confirm their keys. Those come from a loaded file."""
     first = list(islice(operations, 1))
-    if is_unconfirmed(first):
+    if is_marked(first):
         return [*first, *operations], None
     return [], chain(first, operations)

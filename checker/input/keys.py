@@ -22,7 +22,7 @@ lazy from gong.checker.values import token
 lazy from gong.findings import Kind
 lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair, may_hide_keys
-lazy from gong.history.schema.readings import settled, unsplit
+lazy from gong.history.schema.readings import settled
 
 _WORK_MAX: Final = 1_000_000
 """The work of trying one reading. It usually takes a few milliseconds."""
@@ -37,13 +37,13 @@ def with_keys_for(history: History, model: Model) -> History:
 
 def without_split(history: History, model: Model) -> Iterator[Reading]:
     """Yield the history with whole values, if the model takes them in either way."""
-    if history.other_reading is not None:
+    if (whole := history.other_reading) is not None:
         text = (
             "the model accepts the values both whole and as [key value] pairs, and the verdict may "
             "depend on that. Pass --keyed if each key is a separate object, or --no-keyed if not; "
             "in Python, pass keyed=True or keyed=False to gong.load"
         )
-        yield Reading(Kind.UNCLEAR_KEYS, unsplit(history), model, lambda _: text)
+        yield Reading(Kind.UNCLEAR_KEYS, whole, model, lambda _: text)
 
 
 def with_advice_on_keys(error: OperationError, history: History) -> OperationError | None:
@@ -56,13 +56,15 @@ def with_advice_on_keys(error: OperationError, history: History) -> OperationErr
     )
 
 
-def _is_keyed(whole: History, by_key: History, model: Model) -> bool | None:
+def _is_keyed(history: History, model: Model) -> bool | None:
     """Return whether the values include keys, or None if the model takes them in either way."""
     if is_built_in(model) or isinstance(model, GuaranteeModel):
         return True  # none of their operations takes a pair with an empty half
-    interpreter = Interpreter(model)
-    plain = interpreter.operations(list(whole.operations[:LOOKED_AT]))
-    split = interpreter.operations(list(by_key.operations[:LOOKED_AT]))
+    by_key = History(operations=history.operations[:LOOKED_AT])
+    whole, interpreter = by_key.other_reading, Interpreter(model)
+    assert whole is not None
+    plain = interpreter.operations(list(whole.operations))
+    split = interpreter.operations(list(by_key.operations))
     known = model.operations
     tried = [
         (one, other)

@@ -44,7 +44,7 @@ lazy from gong.history.positions import column_of
 lazy from gong.history.schema.header import Records, is_header
 lazy from gong.history.schema.keyed import has_keys
 lazy from gong.history.schema.mapping import FieldMap
-lazy from gong.history.schema.readings import split
+lazy from gong.history.schema.readings import as_split, split
 lazy from gong.history.values import shown
 
 EDN: Final = "jepsen-edn"
@@ -385,7 +385,7 @@ class Keys:
                 "the field key is ignored because it is not among the key's fields; to use it, "
                 f"pass --key-fields {shlex.quote(','.join(['key', *self._names]))}"
             )
-        operations = [structs.replace(o, key=self._key(o)) for o in history.operations]
+        operations = [structs.replace(o, key=self._key(o)) for o in as_split(history).operations]
         return replace(history, operations=operations, columns=None, warnings=warnings)
 
     def _key(self, operation: Operation) -> Any:  # noqa: ANN401 - any JSON value

@@ -19,7 +19,7 @@ lazy from gong.history.formats.merge import FILES, merge_histories
 lazy from gong.history.formats.reader import read_with
 lazy from gong.history.history import History
 lazy from gong.history.schema.mapping import FieldMap
-lazy from gong.history.schema.readings import linked, marked, split
+lazy from gong.history.schema.readings import as_split, linked, split
 
 _OF_JEPSEN: Final = frozenset({"jepsen-edn", "jepsen-log"})
 """Formats whose `read` takes `keyed`, because nil's meaning depends on writes to the same key."""
@@ -62,16 +62,16 @@ def load(
     else:
         parts = [read_with(reader, one, keyed=keyed) for one in paths]
     if is_several:
-        merged = merge_histories(parts)
+        merged = merge_histories([*map(as_split, parts)])
         if all(others := [part.other_reading for part in parts]):
             merged = linked(merged, merge_histories([*filter(None, others)]))
         return replace(
-            marked(merged),
+            merged,
             key_fields=key_fields,
             extra_fields=extra_fields.of_several(parts, merged.header[FILES]),
             completions=completions.of_several(parts, merged.header[FILES]),
         )
-    return marked(parts[0])
+    return parts[0]
 
 
 def _mapping(fields: Mapping[str, str] | None, *, files: int) -> FieldMap | None:

@@ -1,10 +1,12 @@
 """The model decides whether pairs are keys with values, or the arguments of its operations."""
 
 import json
+import pickle  # noqa: TID251 - users send operations to other processes
 from copy import deepcopy
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 import gong
 from gong.checker import OperationError
@@ -197,6 +199,71 @@ def test_a_step_that_takes_the_pairs_apart_gets_them_whole(tmp_path, owner):
     assert passes(tmp_path, OneOwnerEach, *rows) == (owner == 6)
 
 
+def as_jepsen(path, *rows):
+    path.write_text(
+        "".join(
+            f"{{:process 0 :type :{kind} :f :{f} :value {value}}}\n"
+            for f, asked, told in rows
+            for kind, value in (("invoke", asked), ("ok", told))
+        )
+    )
+    return path
+
+
+COPIES = {
+    "list": list,
+    "iterator": iter,
+    "history": lambda operations: gong.History(operations=list(operations)),
+    "slice": lambda operations: operations[:3],
+    "pickle": lambda operations: pickle.loads(pickle.dumps(list(operations))),
+    "renumbered": lambda operations: [
+        structs.replace(one, index=n) for n, one in enumerate(operations[1:])
+    ],
+}
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("copied", COPIES.values(), ids=list(COPIES))
+@pytest.mark.parametrize("found", ["5", "nil"])
+def test_a_copy_has_the_whole_values_even_if_the_results_repeat_the_keys(tmp_path, copied, found):
+    rows = ("write", "[2 6]", "[2 6]"), ("write", "[1 5]", "[1 5]")
+    file = as_jepsen(tmp_path / "h.edn", *rows, ("read", "[1 nil]", f"[1 {found}]"))
+    verdict = check(copied(gong.load(file).operations), OneOwnerEach())
+    assert type(verdict) is (gong.Linearizable if found == "5" else gong.NotLinearizable)
+
+
+@pytest.mark.parametrize("large", [1, 10**30], ids=["native columns", "Python objects"])
+def test_the_other_reading_of_a_copy_is_the_file_without_keys(tmp_path, large):
+    rows = [("write", f"[1 {large}]", f"[1 {large}]"), ("read", "[2 nil]", "[2 nil]")]
+    rows += [("cas", "[1 [5 6]]", "[1 [5 6]]"), ("read", "[1 nil]", "[1 6]")]
+    rows += [("cas", "[1 6 7]", "[1 6 7]")] if large > 1 else []
+    file = as_jepsen(tmp_path / "h.edn", *rows)
+    history, expected = gong.load(file), list(gong.load(file, keyed=False).operations)
+    assert list(history.other_reading.operations) == expected
+    for name in ("list", "slice", "pickle"):
+        copy = gong.History(operations=COPIES[name](history.operations))
+        assert copy.other_reading.operations == COPIES[name](expected)
+
+
+def test_a_change_of_a_copy_applies_to_both_readings(tmp_path):
+    rows = ("write", "[1 5]", "[1 5]"), ("read", "[2 nil]", "[2 nil]"), ("read", "[1 nil]", "[1 5]")
+    write, absent, read = gong.load(as_jepsen(tmp_path / "h.edn", *rows)).operations
+
+    def whole(*operations):
+        return gong.History(operations=operations).other_reading.operations
+
+    changed = whole(structs.replace(write, value=6), absent, structs.replace(read, key=3, output=7))
+    assert [(one.key, one.value) for one in changed] == [
+        (None, [1, 6]), (None, [2, None]), (None, [3, None]),
+    ]  # fmt: skip
+    assert [one.output for one in changed[1:]] == [[2, None], [3, 7]]
+    assert changed[1].return_ < changed[2].call
+    later = structs.replace(read, call=100, return_=101)
+    assert [(one.call, one.return_) for one in whole(write, absent, later)] == [
+        (one.call, one.return_) for one in (write, absent, later)
+    ]
+
+
 def test_a_built_in_model_takes_only_the_split(tmp_path):
     rows = ("acquire", ["x", None], None), ("acquire", ["y", None], None)
     history = gong.load(saved(tmp_path / "h.jsonl", *rows))
@@ -224,15 +291,7 @@ def test_the_result_of_a_method_is_not_taken_for_the_value_that_it_wrote(tmp_pat
 
 def test_a_read_of_nil_is_unknown_in_whichever_reading_is_chosen(tmp_path):
     rows = ("write", "[1 5]", "[1 5]"), ("sync", "[1 nil]", "true"), ("read", "[1 nil]", "[1 nil]")
-    path = tmp_path / "h.edn"
-    path.write_text(
-        "".join(
-            f"{{:process 0 :type :{kind} :f :{f} :value {value}}}\n"
-            for f, asked, told in rows
-            for kind, value in (("invoke", asked), ("ok", told))
-        )
-    )
-    history = gong.load(path)
+    history = gong.load(as_jepsen(tmp_path / "h.edn", *rows))
     assert [one.outcome.value for one in history.operations] == ["ok", "ok", "info"]
     assert [one.outcome.value for one in history.other_reading.operations] == ["ok", "ok", "ok"]
 
