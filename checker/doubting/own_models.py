@@ -41,8 +41,10 @@ def unchecked_results(history: History, model: Model) -> Iterator[Finding]:
     recorded = [o for o in recorded_calls(history.operations) if o.f in own.operations]
     are_instances = all(o.pycall and o.pycall.is_instance for o in recorded)
     returned: dict[str, Counter[bool]] = {}
+    with_values = {o.f for o in recorded if o.output is not None}
+    suspected = {f for f in with_values if not own.returns(f)}
     for o in recorded:
-        if o.outcome is Outcome.OK and not own.returns(o.f) and own.action(o).output is None:
+        if o.f in suspected and o.outcome is Outcome.OK and own.action(o).output is None:
             returned.setdefault(o.f, Counter())[o.output is not None] += 1
     for f, counts in returned.items():
         if counts[True] and (counts[False] or are_instances):

@@ -161,7 +161,7 @@ class CallLog:
                 node=entry.node,
                 error=error,
                 stamp=entry.stamp if outcome is Outcome.OK else None,
-                pycall=joined(entry.pycall, ended),
+                pycall=entry.pycall if ended is None else joined(entry.pycall, ended),
             )
             for index, (entry, (time_, outcome, output, error, ended)) in enumerate(entries)
         ]

@@ -132,13 +132,15 @@ class UnseenChanges:
                 else:
                     self._harmless[one.source] += 1
 
-    def after_call(self, f: str, arguments: Iterable[object], result: object, begin: int) -> None:
+    def after_call(self, f: str, arguments: Sequence[object], result: object, begin: int) -> None:
         """Accept the changes that the call has made, and follow the values that it may share.
 
         An overlapping call's change to such a value looks like one of the caller's.
         """
         for one in tuple(self._followed):
             one.contents = parts_of(one.value)
+        if type(result) in _ATOMS and _ATOMS.issuperset(map(type, arguments)):
+            return
         for role, values in (("an argument", arguments), ("a result", (result,))):
             if (source := f"{role} of {f}") not in self.found:
                 for part in _mutable_parts(values):

@@ -70,6 +70,8 @@ class Binder:
 
     def value(self, parameters: Parameters, recorded: Sequence[Argument], value: Value) -> Value:
         """Return the value of the action: the operation's own `value` if that means the same, or a `Bound`."""
+        if _repeats_value(parameters, recorded, value):
+            return value
         name = id(parameters), id(recorded)
         if (known := self._known.get(name)) is not None:
             return known[1]
@@ -105,6 +107,25 @@ def _remember[Key, Item](known: dict[Key, Item], key: Key, item: Item) -> None:
     if len(known) >= _REMEMBERED_MAX:
         known.clear()
     known[key] = item
+
+
+def _repeats_value(parameters: Parameters, recorded: Sequence[Argument], value: Value) -> bool:
+    """A shortcut for the usual call, which passes the scalars of `value` to all parameters, by position."""
+    names = parameters.positional
+    if names is None or len(names) != len(recorded):
+        return False
+    if not names:
+        return value is None
+    items = [value] if len(names) == 1 else value
+    if type(items) is not list or len(items) != len(names):
+        return False
+    for at, (name, role, given) in enumerate(recorded):
+        kind, item = type(given), items[at]
+        if name != names[at] or role != "position" or kind not in _EXACT:
+            return False
+        if type(item) is not kind or item != given:
+            return False
+    return True
 
 
 def _is_plain(arguments: Arguments, parameters: Parameters, value: Value) -> bool:

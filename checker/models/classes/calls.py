@@ -101,6 +101,12 @@ class Parameters:
         """The numbers and names of arguments that are known to fit."""
         self.are_none: Final = not all_of
         self.signature: Final = None if signature is _ANY_ARGUMENTS else signature
+        are_ordinary = name not in BLOCK_METHODS and all(
+            one.kind is Parameter.POSITIONAL_OR_KEYWORD and one.default is one.empty
+            for one in all_of
+        )
+        self.positional: Final = tuple(signature.parameters) if are_ordinary else None
+        """The names of the parameters, if each is required and can be passed by position or by name."""
 
     def unpacked(self, value: Value, key: Value) -> Value:
         """Return the usual form of a value for which `is_request` holds.

@@ -251,7 +251,7 @@ class ClassModel(Model):
             output = UNKNOWN
         if (parameters := self._parameters.get(f)) is None:
             return Action(f, value, output, key)
-        if pycall is not None and outcome is Outcome.OK:
+        if pycall is not None and (pycall.raised is not None or pycall.cas) and outcome is Outcome.OK:
             output = self._exact_result(pycall, Action(f, value, output, key))
         has_result = output is not None and output is not UNKNOWN
         if has_result and f in self._silent and acknowledges(output, value):
@@ -273,7 +273,7 @@ class ClassModel(Model):
     def _exact_result(self, call: PythonCall, action: Action) -> Value:
         if call.raised is not None:
             return Raised(call.raised)
-        if call.cas is None or action.output is not True:
+        if action.output is not True:
             return action.output
         # A client may acknowledge a cas in another way than a model that answers true or false.
         returned = None if call.cas == "null" else action.value

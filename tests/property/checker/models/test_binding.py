@@ -46,6 +46,22 @@ def test_a_form_puts_the_arguments_of_each_call_where_binding_that_call_would():
     assert min(seen[kind] for kind in ("misfit", "plain", "bound")) > 50
 
 
+def test_the_shortcut_for_the_usual_call_applies_only_where_binding_gives_the_value():
+    rng, taken = random.Random(0), 0
+    methods = lambda: None, lambda key: None, lambda key, value: None, lambda value, key: None
+    scalars = [None, 1, True, 1.0, "a", [1]]
+    for _ in range(1_000):
+        parameters, signature = Parameters("f", rng.choice(methods)), Signature(rng.choice(methods))
+        given = signature.bind(rng.choices(scalars, k=len(signature.parameters)), {})
+        recorded = arguments_of(given, is_copied=False)
+        value = rng.choice([value_of(listed(given)), rng.choice(scalars), rng.choices(scalars, k=2)])
+        if binding._repeats_value(parameters, recorded, value):
+            expected = binding._bound(parameters.signature, recorded)
+            assert repr(parameters.arguments(value)) == repr(expected)
+            taken += 1
+    assert taken > 50
+
+
 class Store:
     def __init__(self):
         self.data = {}
