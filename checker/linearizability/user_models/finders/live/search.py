@@ -33,6 +33,10 @@ _REPLAYS_WORK: Final = 15
 _EASY_PER_RESPONSE: Final = 60
 """The valid histories of `benchmarks.everyday` need less work than this on average."""
 
+_LARGE_COPY_WORK: Final = 200
+_SPLIT_PER_OPERATION: Final = 12
+"""The work of copying a dictionary with some thousand entries, and that of searching a history key by key."""
+
 _PER_RESPONSE: Final = 1_000
 """A search that needs more work than this on average is no faster than the others."""
 
@@ -187,10 +191,20 @@ class _Order:
             if len(path) > self._thinned + 2 * _KEPT:
                 note_reached(last.event)
                 self._thin()
-                easy = _SUSPICIOUS_WORK + _EASY_PER_RESPONSE * (last.event - first)
-                if meter.spent - started > easy and self._suspects.ends():
+                is_slow = self._is_slow(meter.spent - started, last.event - first)
+                if is_slow and self._suspects.ends():
                     return False
         return True
+
+    def _is_slow(self, work: int, responses: int) -> bool:
+        """Whether another way may be faster, now that so many responses have taken this much work."""
+        if work > _SUSPICIOUS_WORK + _EASY_PER_RESPONSE * responses:
+            return True
+        # Each repair copies the state several times, so the rest of the history will not be faster.
+        walk = self._walk
+        is_large = walk.object.spacing > _LARGE_COPY_WORK
+        left = walk.end - self.reached
+        return is_large and work * left > _SPLIT_PER_OPERATION * walk.end * responses
 
     def _reroute(self, last: Node) -> None:
         """Make the path lead to this node."""
