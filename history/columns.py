@@ -329,7 +329,7 @@ class OperationsView(Sequence[Operation]):
         positions = range(len(self))[index]
         if isinstance(positions, int):
             return self.columns.operation(positions)
-        return [self.columns.operation(position) for position in positions]
+        return [*self.columns.operations_at(positions)]
 
     def __iter__(self) -> Iterator[Operation]:
         return self._made() if self._all is None else iter(self._all)

@@ -56,9 +56,6 @@ _LEAST_S: Final = 1.0
 _ROUNDS_MAX: Final = 16
 """Runs of the native engine. If more keys have violations, checking them one by one is cheaper."""
 
-_LISTED_MAX: Final = 100_000
-"""Up to this length, creating all operations at once takes little of the allowance, and is much faster."""
-
 _FAILED: Final = OUTCOMES.index(Outcome.FAILED)
 
 _SHARES_MAX: Final = 4
@@ -142,10 +139,9 @@ class _Count:
         if not is_built_in(self._model):
             self._search_all([taken(operations, indices) for indices in parts], orders)
             return
-        if parts and len(operations) <= _LISTED_MAX:
-            operations = list(watched(operations))
         for done, indices in enumerate(watched(parts)):
-            part = [structs.replace(operations[i], index=n) for n, i in enumerate(watched(indices))]
+            selected = watched(taken(operations, indices))
+            part = [structs.replace(one, index=n) for n, one in enumerate(selected)]
             self._check(part, self._share(len(parts) - done).as_budget())
 
     def _share(self, keys_left: int) -> Meter:
