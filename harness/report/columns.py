@@ -44,7 +44,9 @@ class Strings:
 
     def name(self, value: object) -> int:
         """The number of a name (a key, a node), -1 for none."""
-        return -1 if value is None else self.number(name_text(value))
+        if value is None:
+            return -1
+        return self.number(name_text(value)) if isinstance(value, str) else self.value(value)
 
 
 def columns(operations: Sequence[Operation], strings: Strings, origin: float) -> dict[str, Any]:
