@@ -157,6 +157,8 @@ class UnseenChanges:
         rest, self._rest = self._rest, None
         if rest is None or rest.latest is not self._latest:
             return
+        if _is_flat_and_same(self.target, rest.parts):
+            return
         now = _contents(self.target)
         if rest.latest is not self._latest:
             return
@@ -178,8 +180,29 @@ def _contents(target: object) -> dict[str, Sequence[object]]:
     return parts
 
 
+def _is_flat_and_same(target: object, parts: dict[str, Sequence[object]]) -> bool:
+    """A shortcut for the usual object, whose attributes are atoms, locks, or lists and dictionaries of atoms."""
+    attributes = attributes_of(target)
+    if attributes.keys() != parts.keys():
+        return False
+    for name, value in attributes.items():
+        before = parts[name]
+        if type(before) is not tuple or before[0] is not value:
+            return False
+        if type(value) in _ATOMS or (len(before) == 1 and not _has_data(value)):
+            continue
+        if type(value) not in (dict, list) or len(value) != before[1]:
+            return False
+        if len(before) > 2 and not all(map(is_, parts_of(value), before[2:])):
+            return False
+    return True
+
+
 def _flattened(value: object) -> Sequence[object]:
-    """Return the value, and the lengths and items of its first containers and objects."""
+    """Return the value, and the lengths and items of its first containers and objects.
+
+    The result is a tuple if the value holds nothing but atoms.
+    """
     if type(value) in _ATOMS:
         return (value,)
     found, todo = [value], [value]
@@ -201,7 +224,7 @@ def _flattened(value: object) -> Sequence[object]:
         found += items
         if not _ATOMS.issuperset(map(type, items)):
             todo += [item for item in items if type(item) not in _ATOMS]
-    return found
+    return tuple(found) if len(todo) == 1 else found
 
 
 def _length(container: Any) -> int:  # noqa: ANN401 - any container
