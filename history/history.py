@@ -1,15 +1,15 @@
 """A history: the operations of one file or one run, in the order in which they were invoked."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from gong.history.operation import Operation
-lazy from gong.history.columns import Columns
+lazy from gong.history.columns import Columns, OperationsView
 lazy from gong.history.errors import ReadingDoubt
 lazy from gong.history.event import Event, Value
 lazy from gong.history.pairing import pair
-lazy from gong.history.schema.readings import other_reading
+lazy from gong.history.split_operations import readings_of, whole_of
 
 Watch = Callable[[Iterable[Any]], Iterable[Any]]
 """Passes items through, and may raise an exception to end a long read."""
@@ -87,7 +87,12 @@ class History:
     @property
     def other_reading(self) -> History | None:
         """The same history with whole values, if its operations were split by keys without a declaration."""
-        return other_reading(self)
+        if (readings := readings_of(self.operations)) is None:
+            return None
+        whole = whole_of(self.operations)
+        columns = whole.columns if isinstance(whole, OperationsView) else None
+        nil_reads = self.nil_reads and readings.nil_reads
+        return replace(self, operations=whole, columns=columns, nil_reads=nil_reads)
 
     @property
     def doubts(self) -> list[ReadingDoubt]:

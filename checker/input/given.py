@@ -6,7 +6,7 @@ from typing import Protocol
 
 lazy from gong.history import History, Operation
 lazy from gong.history.columns import OperationsView
-lazy from gong.history.schema.readings import is_marked
+lazy from gong.history.split_operations import is_marked
 
 
 class HasOperations(Protocol):

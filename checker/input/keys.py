@@ -22,7 +22,8 @@ lazy from gong.checker.values import token
 lazy from gong.findings import Kind
 lazy from gong.history import History, Operation, Outcome
 lazy from gong.history.schema.keyed import LOOKED_AT, is_blank, is_pair, may_hide_keys
-lazy from gong.history.schema.readings import settled
+lazy from gong.history.schema.readings import settled, unsplit
+lazy from gong.history.split_operations import readings_of
 
 _WORK_MAX: Final = 1_000_000
 """The work of trying one reading. It usually takes a few milliseconds."""
@@ -37,13 +38,13 @@ def with_keys_for(history: History, model: Model) -> History:
 
 def without_split(history: History, model: Model) -> Iterator[Reading]:
     """Yield the history with whole values, if the model takes them in either way."""
-    if (whole := history.other_reading) is not None:
+    if readings_of(history.operations) is not None:
         text = (
             "the model accepts the values both whole and as [key value] pairs, and the verdict may "
             "depend on that. Pass --keyed if each key is a separate object, or --no-keyed if not; "
             "in Python, pass keyed=True or keyed=False to gong.load"
         )
-        yield Reading(Kind.UNCLEAR_KEYS, whole, model, lambda _: text)
+        yield Reading(Kind.UNCLEAR_KEYS, unsplit(history), model, lambda _: text)
 
 
 def with_advice_on_keys(error: OperationError, history: History) -> OperationError | None:

@@ -36,7 +36,7 @@ def questioned(
         return verdict
     recorded = [o for o in recorded_calls(operations) if o.f in own.operations]
     if isinstance(verdict, Linearizable):
-        notes = [unchecked_exceptions(recorded)]
+        notes = [unchecked_exceptions(recorded) if recorded else None]
     else:
         if changed := header.get(OUTSIDE_STATE):
             reject_recorded_changes(own, operations, changed)
@@ -56,7 +56,7 @@ def questioned(
         notes = [next(_dropped_arguments(recorded, own), None)]
         if any(o.pycall and o.pycall.arguments is not None for o in recorded):
             notes.append(_assumption(changes, own))
-    if missing := ", ".join(own.binder.decoder.missing):
+    if missing := ", ".join(own.missing_classes):
         notes.append(
             f"The model got only the fields of the arguments of the type {missing}, because its "
             "file does not import that class"

@@ -69,7 +69,8 @@ def client_history(
     if _may_name_objects(history):
         reject_transactions(history, model)
         reject_unkeyed(history, names)
-    reject_unclear_locks(history, model)
+    if "acquire" in model.operations:
+        reject_unclear_locks(history, model)
     _reject_doubtful(history.annotations, model)
     if not annotators_in(history, model):
         return history, []

@@ -30,7 +30,7 @@ lazy from gong.checker.linearizability.witness import (
     replaying_later,
 )
 lazy from gong.checker.model import Model
-lazy from gong.checker.models.built_in import is_built_in
+lazy from gong.checker.models.built_in import is_built_in, traits_of
 lazy from gong.checker.models.classes.model import ClassModel
 lazy from gong.checker.stages.case import Options, Unshrunk
 lazy from gong.checker.verdict import Linearizable, Statistics, Undecided, Witness
@@ -47,7 +47,8 @@ def new_task(
     history: History, model: Model, meter: Meter, options: Options
 ) -> tuple[Task, tuple[str, ...]]:
     """Return the task for a valid history, and the names of the engines that run before `PER_KEY`."""
-    columns = columns_for(history, model) if options.allows_columns else None
+    may_fit = options.allows_columns and traits_of(model).fits_columns
+    columns = columns_for(history, model) if may_fit else None
     if history.columns is None and columns is not None:
         history = replace(history, columns=columns)
     task = Task(

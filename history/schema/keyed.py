@@ -59,9 +59,6 @@ def _first_parts(history: History) -> Iterator[_Parts]:
 
 def are_pairs(history: History) -> bool | str:
     """Return whether values are `[key value]` pairs or, if that is uncertain, the reason why."""
-    columns = history.columns
-    if columns is not None and not (columns.native.pairs or any(columns.native.text_kinds)):
-        return False  # no value is a list
     is_asked_by_key = is_written = False
     against = read = None
     for count, asked in enumerate(_parts_of_all(history)):

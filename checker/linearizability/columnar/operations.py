@@ -22,8 +22,11 @@ UNMENTIONED: Final = 16
 
 
 def columns_for(history: History, model: Model) -> Columns | None:
-    """Return the history's columns, building them if necessary, or None if only Python can check it."""
-    if not IS_NATIVE or not traits_of(model).fits_columns:
+    """Return the history's columns, building them if necessary, or None if only Python can check it.
+
+    The model must have the trait `fits_columns`.
+    """
+    if not IS_NATIVE:
         return None
     columns = history.columns
     if columns is None and type(history.operations) is list:

@@ -12,6 +12,7 @@ from collections.abc import (
     ValuesView,
 )
 from contextlib import suppress
+from functools import cache
 from typing import Any, Final, NoReturn
 
 from msgspec import Struct
@@ -137,7 +138,7 @@ class ClassModel(Model):
         """The methods that have passed `_reject_held_lock`."""
         sample = restored(self.initial)
         self._parameters = {f: Parameters(f, getattr(sample, f)) for f in names}
-        self.binder: Final = Binder(kind.__module__)
+        self._binder = cache(lambda: Binder(kind.__module__))
         if "__exit__" in names:
             self._parameters["__exit__"] = ExitParameters(sample.__exit__, self.binder.decoder)
         self._direct = {f: one.direct_types() for f, one in self._parameters.items()}
@@ -153,6 +154,16 @@ class ClassModel(Model):
 
     def __repr__(self) -> str:
         return f"gong.model_of({self.name})"
+
+    @property
+    def binder(self) -> Binder:
+        """It is created on demand, because only recorded calls need it. The variants share it."""
+        return self._binder()
+
+    @property
+    def missing_classes(self) -> Iterable[str]:
+        """The types of recorded arguments that the model's file does not import."""
+        return self.binder.decoder.missing if self._binder.cache_info().currsize else ()
 
     def new_object(self) -> object:
         """Call the constructor."""
@@ -251,13 +262,17 @@ class ClassModel(Model):
             output = UNKNOWN
         if (parameters := self._parameters.get(f)) is None:
             return Action(f, value, output, key)
-        if pycall is not None and (pycall.raised is not None or pycall.cas) and outcome is Outcome.OK:
+        if (
+            pycall is not None
+            and (pycall.raised is not None or pycall.cas)
+            and outcome is Outcome.OK
+        ):
             output = self._exact_result(pycall, Action(f, value, output, key))
         has_result = output is not None and output is not UNKNOWN
         if has_result and f in self._silent and acknowledges(output, value):
             output = None
         if pycall is not None and pycall.arguments is not None:
-            value = self.binder.value(parameters, pycall.arguments, value)
+            value = self._binder().value(parameters, pycall.arguments, value)
         elif value is None:
             pass
         elif type(value) not in _NEVER_REQUESTS and parameters.is_request(value):

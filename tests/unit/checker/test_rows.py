@@ -17,7 +17,7 @@ from gong.checker.follow_up import other_keys
 from gong.checker.linearizability import witness
 from gong.checker.linearizability.search import prepare
 from gong.checker.linearizability.user_models import schedule
-from gong.checker.linearizability.user_models.finders.live import objects
+from gong.checker.linearizability.user_models.finders.live import objects, search as live_search
 from gong.checker.model import actions_of, objects_of
 from gong.history.columns import Columns, Field
 from tests.support.strategies import timeline
@@ -90,6 +90,21 @@ def test_an_easy_history_is_replayed_once_and_needs_no_analysis(tmp_path, monkey
     assert gong.check(history, gong.model_of(kind))
     assert len(created) < 100
     assert len(replayed) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_large", [False, True])
+def test_a_large_state_is_split_by_keys_long_before_the_end(tmp_path, monkeypatch, is_large):
+    maps = next(case for case in CASES if case.kind is classes.Map)
+    history = file_of(tmp_path, maps, "none", operations=3_000, clients=5)
+    asked, keys = [], schedule.independent_keys
+    monkeypatch.setattr(schedule, "independent_keys", lambda one: asked.append(1) or keys(one))
+    monkeypatch.setattr(live_search, "_EASY_PER_RESPONSE", 10**6)
+    monkeypatch.setattr(live_search, "_SUSPICIOUS_WORK", 10**6)
+    monkeypatch.setattr(live_search, "_SPLIT_PER_OPERATION", 2)
+    monkeypatch.setattr(live_search, "_LARGE_COPY_WORK", 10 if is_large else 10**6)
+    assert gong.check(history, gong.model_of(classes.Map))
+    assert bool(asked) == is_large
 
 
 @pytest.mark.slow

@@ -54,7 +54,9 @@ def test_the_shortcut_for_the_usual_call_applies_only_where_binding_gives_the_va
         parameters, signature = Parameters("f", rng.choice(methods)), Signature(rng.choice(methods))
         given = signature.bind(rng.choices(scalars, k=len(signature.parameters)), {})
         recorded = arguments_of(given, is_copied=False)
-        value = rng.choice([value_of(listed(given)), rng.choice(scalars), rng.choices(scalars, k=2)])
+        value = rng.choice(
+            [value_of(listed(given)), rng.choice(scalars), rng.choices(scalars, k=2)]
+        )
         if binding._repeats_value(parameters, recorded, value):
             expected = binding._bound(parameters.signature, recorded)
             assert repr(parameters.arguments(value)) == repr(expected)

@@ -41,7 +41,9 @@ def change(rng, value):
 def test_an_object_that_the_shortcut_accepts_has_the_same_contents():
     rng, seen = random.Random(0), Counter()
     for _ in range(2_000):
-        target = SimpleNamespace(**{name: rng.choice(VALUES)() for name in "ab"[: rng.randint(1, 2)]})
+        target = SimpleNamespace(
+            **{name: rng.choice(VALUES)() for name in "ab"[: rng.randint(1, 2)]}
+        )
         before = unseen._contents(target)
         if rng.random() < 0.8:
             change(rng, target)
