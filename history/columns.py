@@ -66,8 +66,9 @@ class Columns:
     def __init__(self, native: _native.Columns) -> None:
         self.native: Final = native
         """The arrays; they live as long as any view of them."""
-        self.create: Callable[..., Operation] = Operation
-        """Creates an operation from its fields."""
+        self.operation_class: type[Operation] = Operation
+        self.readings: Any = None
+        """If the operations have two readings, each gets these and its row; see `split_operations`."""
         self._texts: dict[int, Value] = {}
 
     def __len__(self) -> int:
@@ -266,13 +267,14 @@ class Columns:
             words(native.stamp, NULL),
             select(native.line),
             words(native.column, 0),
+            self._further_fields(indices),
             strict=False,
         )
         for (
             index, process, f, key, argument, output, outcome, call, return_, call_time,
-            return_time, stored_time, session, seq, node, error, stamp, line, column,
+            return_time, stored_time, session, seq, node, error, stamp, line, column, further,
         ) in rows:  # fmt: skip
-            yield self.create(
+            yield self.operation_class(
                 index=index,
                 process=process,
                 f=names[f],
@@ -290,7 +292,13 @@ class Columns:
                 error=error,
                 stamp=None if stamp == NULL else self._stamp(stamp),
                 line=None if line == NOWHERE else position(line, column) if column else line,
+                **further,
             )
+
+    def _further_fields(self, indices: Sequence[int]) -> Iterable[dict[str, Any]]:
+        if self.readings is None:
+            return repeat({})
+        return ({"readings": self.readings, "row": index} for index in indices)
 
     def _stamp(self, word: int) -> Stamp:
         shard, number = self.value(word)

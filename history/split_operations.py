@@ -23,16 +23,16 @@ _fields_of: Final = attrgetter(*_FIELDS)
 def marked(readings: Readings) -> Sequence[Operation]:
     """Return the split reading, as operations that refer to both."""
     if not isinstance(readings.split, OperationsView):
-        return [readings(**structs.asdict(each)) for each in readings.split]
+        return [_marked(each, readings, row) for row, each in enumerate(readings.split)]
     columns = copy(readings.split.columns)
-    columns.create = readings
+    columns.operation_class, columns.readings = _Marked, readings
     return OperationsView(columns)
 
 
 def is_marked(operations: Sequence[object]) -> bool:
     """Whether the first operation has two readings."""
     if isinstance(operations, OperationsView):  # to create an operation, it would rank them all
-        return isinstance(operations.columns.create, Readings)
+        return operations.columns.readings is not None
     return bool(operations) and type(operations[0]) is _Marked
 
 
@@ -41,7 +41,7 @@ def readings_of(operations: Sequence[Operation]) -> Readings | None:
     if not is_marked(operations):
         return None
     if isinstance(operations, OperationsView):
-        return cast("Readings", operations.columns.create)
+        return cast("Readings", operations.columns.readings)
     are_all_marked = set(map(type, operations)) == {_Marked}
     return cast("_Marked", operations[0]).readings if are_all_marked else None
 
@@ -49,14 +49,14 @@ def readings_of(operations: Sequence[Operation]) -> Readings | None:
 def split_of(operations: Sequence[Operation]) -> Sequence[Operation]:
     """Return marked operations with their keys, as plain ones that have no other reading."""
     if isinstance(operations, OperationsView):
-        return cast("Readings", operations.columns.create).split
+        return cast("Readings", operations.columns.readings).split
     return [_plain(each) if type(each) is _Marked else each for each in operations]
 
 
 def whole_of(operations: Sequence[Operation]) -> Sequence[Operation]:
     """Return marked operations with whole values. What a caller has changed in a copy stays changed."""
     if isinstance(operations, OperationsView):  # it has all rows, and none can have changed
-        return cast("Readings", operations.columns.create).whole
+        return cast("Readings", operations.columns.readings).whole
     loaded = _as_loaded(cast("Sequence[_Marked]", operations))
     rows = [*zip(operations, loaded, strict=True)]
     # A Jepsen history's read of `[key nil]` has a return only in the whole reading, so the ranks of the two
@@ -97,10 +97,6 @@ class Readings(Struct, frozen=True, eq=False):
     repeats_keys: bool
     """Whether the results repeat the keys. That confirms the split, unless a model contradicts it."""
 
-    def __call__(self, **fields: Any) -> _Marked:  # noqa: ANN401 - those of `Operation`
-        """Create an operation of the split reading."""
-        return _Marked(**fields, readings=self, row=fields["index"])
-
     def at(self, rows: Sequence[int]) -> Iterator[tuple[Operation, Operation]]:
         """Yield the split and the whole operation of each row."""
         split, whole = (
@@ -132,14 +128,12 @@ class _Marked(Operation, frozen=True, kw_only=True):
     def __reduce__(self) -> tuple[Any, ...]:
         """Let a pickle or a deep copy hold only this row of the file."""
         ((split, whole),) = self.readings.at([self.row])
-        return _of_one_row, (
-            _plain(self),
-            structs.replace(self.readings, split=[split], whole=[whole]),
-        )
+        own = structs.replace(self.readings, split=[split], whole=[whole])
+        return _marked, (_plain(self), own, 0)
 
 
-def _of_one_row(operation: Operation, readings: Readings) -> _Marked:
-    return _Marked(**structs.asdict(operation), readings=readings, row=0)
+def _marked(operation: Operation, readings: Readings, row: int) -> _Marked:
+    return _Marked(**structs.asdict(operation), readings=readings, row=row)
 
 
 def _plain(operation: _Marked) -> Operation:

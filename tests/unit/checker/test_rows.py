@@ -77,13 +77,13 @@ def test_rows_have_the_fields_and_actions_of_their_operations(tmp_path):
 def test_an_easy_history_is_replayed_once_and_needs_no_analysis(tmp_path, monkeypatch, kind):
     history = file_of(tmp_path, REGISTERS, "none", operations=1_000, clients=3, keys=2)
     created, replayed, misfit = [], [], witness._first_misfit
-    create = history.columns.create
+    create = history.columns.operation_class
 
     def counted(**fields):
         created.append(fields["index"])
         return create(**fields)
 
-    monkeypatch.setattr(history.columns, "create", counted)
+    monkeypatch.setattr(history.columns, "operation_class", counted)
     monkeypatch.setattr(witness, "_first_misfit", lambda *a: replayed.append(1) or misfit(*a))
     monkeypatch.setattr(prepare, "TransitionTable", refuse)
     monkeypatch.setattr(schedule, "independent_keys", refuse)
