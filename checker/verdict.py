@@ -17,7 +17,7 @@ Verdicts also work with `assert check(operations, model)`. A verdict is true if 
 from __future__ import annotations  # a dataclass would import the types of its fields
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from enum import StrEnum
 from typing import Any, ClassVar, Literal, Protocol, Self
 
@@ -43,8 +43,32 @@ class VerdictKind(StrEnum):
     INVALID = "invalid"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Statistics:
+class _Record:
+    """Compares and shows the fields of a dataclass.
+
+    `dataclass` would compile these methods for each class, which delays the start of every check.
+    """
+
+    __slots__ = ()
+
+    def _compared(self: Any) -> tuple[object, ...]:
+        return tuple(getattr(self, one.name) for one in fields(self) if one.compare)
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, _Record) and type(other) is type(self):
+            return self._compared() == other._compared()
+        return NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self._compared())
+
+    def __repr__(self: Any) -> str:
+        shown = (f"{one.name}={getattr(self, one.name)!r}" for one in fields(self) if one.repr)
+        return f"{type(self).__qualname__}({', '.join(shown)})"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
+class Statistics(_Record):
     """What was checked, and which engines decided it."""
 
     operations: int = 0
@@ -74,8 +98,8 @@ class Statistics:
         )
 
 
-@dataclass(frozen=True, slots=True)
-class ViolatedKeys:
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class ViolatedKeys(_Record):
     """How many of a history's keys have a violation."""
 
     count: int
@@ -83,8 +107,8 @@ class ViolatedKeys:
     """Keys that were not decided in the time available; they may have violations too."""
 
 
-@dataclass(frozen=True, slots=True)
-class Witness:
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Witness(_Record):
     """A linearization: an order of the operations in which the model produces every result."""
 
     order: Sequence[int]
@@ -93,8 +117,8 @@ class Witness:
     """
 
 
-@dataclass(frozen=True, slots=True)
-class Counterexample:
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class Counterexample(_Record):
     """The evidence that a history has no valid order."""
 
     operation: int
@@ -197,8 +221,8 @@ class Counterexample:
         return () if self.details is None else self.details.steps
 
 
-@dataclass(frozen=True, slots=True)
-class KnownFailure:
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
+class KnownFailure(_Record):
     """A finding that a declaration of the user has accepted."""
 
     declaration: str
@@ -208,7 +232,7 @@ class KnownFailure:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False, repr=False)
-class _Verdict:
+class _Verdict(_Record):
     """What all verdicts have."""
 
     known_failures: tuple[KnownFailure, ...] = field(default=(), compare=False, repr=False)
@@ -241,7 +265,7 @@ class _Failed(_Verdict):
         return bool(self.known_failures)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Linearizable(_Passed):
     """The history has a valid order, which `witness` gives."""
 
@@ -254,7 +278,7 @@ class Linearizable(_Passed):
     """The declared facts, which the order of each object respects too."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class NotLinearizable(_Failed):
     """The history has no valid order, and `counterexample` shows why."""
 
@@ -300,7 +324,7 @@ class Findings(Protocol):
         """Return the fields that `--json` prints in addition to those of every verdict."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Valid(_Passed):
     """The history has the guarantee that a `GuaranteeModel` checked."""
 
@@ -310,7 +334,7 @@ class Valid(_Passed):
     statistics: Statistics = field(default_factory=Statistics, compare=False)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Invalid(_Failed):
     """The history violates the guarantee that a `GuaranteeModel` checked."""
 
@@ -322,7 +346,7 @@ class Invalid(_Failed):
     statistics: Statistics = field(default_factory=Statistics, compare=False)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False, repr=False)
 class Undecided(_Verdict):
     """A limit was reached, or the history does not allow a conclusion. `reason` says which."""
 

@@ -1,6 +1,8 @@
 """Load functions from the checker's C++ extension, if this build has it."""
 
 import importlib.util
+from collections.abc import Callable
+from functools import cache
 from importlib import import_module
 from typing import Any, Final
 
@@ -26,6 +28,13 @@ def native_part(name: str) -> Any:  # noqa: ANN401 - see `_native.pyi`
             f"the native engine was built but does not load ({why}); reinstall gong, or use the "
             'engine "reference"'
         ) from why
+
+
+@cache
+def native_search() -> Callable[..., Any] | None:
+    """Return the general search as a `lowering.NativeSearch`, or None. See `native_part` for errors."""
+    found: Callable[..., Any] | None = native_part("search")
+    return found
 
 
 def no_native_engine() -> UnsupportedError:

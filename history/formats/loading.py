@@ -3,6 +3,7 @@
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any, BinaryIO, Final, cast
 
@@ -17,7 +18,8 @@ lazy from gong.history.formats.beginnings import check_beginning
 lazy from gong.history.formats.jepsen_store import is_in_run
 lazy from gong.history.formats.merge import FILES, merge_histories
 lazy from gong.history.formats.reader import read_with
-lazy from gong.history.history import History
+lazy from gong.history.history import Completion, History, Watch
+lazy from gong.history.operation import Operation
 lazy from gong.history.schema.mapping import FieldMap
 lazy from gong.history.schema.readings import as_split, linked, split
 
@@ -122,8 +124,22 @@ def _load_one(
     if history.columns is None:
         history = replace(history, columns=columns_of(list(history.operations)))
     if extra is not None:
-        history = replace(history, completions=completions.Completions(extra, history))
+        history = replace(history, completions=_Completions(extra, history))
     return history
+
+
+class _Completions:
+    """Imports the reader of completions on first use, because few models need it."""
+
+    def __init__(self, file: extra_fields.ExtraFields, history: History) -> None:
+        self._arguments = file, history
+
+    @cached_property
+    def _reader(self) -> completions.Completions:
+        return completions.Completions(*self._arguments)
+
+    def __call__(self, operation: Operation, watch: Watch) -> Completion:
+        return self._reader(operation, watch)
 
 
 def _name_of_format(file: BinaryIO, given: str, mapping: FieldMap | None) -> str:

@@ -31,7 +31,6 @@ lazy from gong.checker.linearizability.search.lowering import (
     Lowered,
     NativeSearch,
     lower,
-    native_search,
     run,
 )
 lazy from gong.checker.linearizability.search.observed_writes import with_observed_writes
@@ -53,7 +52,7 @@ lazy from gong.checker.models.built_in import is_built_in
 lazy from gong.checker.models.classes.model import class_model
 lazy from gong.checker.models.source.projection import Projection
 lazy from gong.checker.rows import field, picked
-lazy from gong.checker.support.native_part import no_native_engine
+lazy from gong.checker.support.native_part import native_search, no_native_engine
 lazy from gong.checker.values import show
 
 _AS_IT_IS_WORK: Final = 100_000

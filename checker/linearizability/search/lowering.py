@@ -9,7 +9,6 @@ far as is cheap: each is tested in the initial state, and every witness is repla
 from __future__ import annotations  # a struct would import the types of its fields
 
 from collections.abc import Callable, Generator
-from functools import cache
 from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct, structs
@@ -23,7 +22,10 @@ lazy from gong.checker.linearizability.search.reachability import Reachability, 
 lazy from gong.checker.linearizability.search.table import IMPOSSIBLE, TransitionTable
 lazy from gong.checker.linearizability.search.wing_gong import SearchStopped
 lazy from gong.checker.model import ANYWHERE
-lazy from gong.checker.support.native_part import native_part, unexpected_status
+lazy from gong.checker.support.native_part import (
+    native_search as native_search,  # noqa: PLC0414 - a re-export
+    unexpected_status,
+)
 
 OTHER: Final = 0
 OBSERVER: Final = 1
@@ -49,13 +51,6 @@ NativeSearch = Callable[..., "GeneralSearch"]
 
 SLICE: Final = 5_000
 """The work after which a native search returns to Python. Doing so costs about ten units."""
-
-
-@cache
-def native_search() -> NativeSearch | None:
-    """Return the native engine, or None if it was not built. See `native_part` for errors."""
-    found: NativeSearch | None = native_part("search")
-    return found
 
 
 class Effect(NamedTuple):

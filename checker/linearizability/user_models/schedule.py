@@ -133,13 +133,15 @@ def _live_first(
     is_live = choice == "auto" and suits(problem.model)
     may_be_cut = choice == "auto" and _may_be_cut(problem, meter)
     keys = cache(lambda: independent_keys(problem) if may_be_cut and not is_key else None)
-    nearby = Nearby(native if is_live and may_be_cut else None, problem)
-    live = LiveSearch(problem, nearby.refute, lambda: keys() is not None)
+    nearby = cache(lambda: Nearby(native if is_live and may_be_cut else None, problem))
+    live = LiveSearch(
+        problem, lambda at, work: nearby().refute(at, work), lambda: keys() is not None
+    )
     try:
         if is_live and (early := live.run()) is not None:
             return early
         work = min(_NEARBY_WORK_MAX, _NEARBY_WORK * live.reached)
-        if (split := keys()) is None and (early := nearby.refute(live.reached, work)) is not None:
+        if (split := keys()) is None and (early := nearby().refute(live.reached, work)) is not None:
             return early
     except LimitReached as why:
         return SearchStopped(str(why), live.reached)
@@ -153,7 +155,7 @@ def _live_first(
     if native is None:
         found = search(problem, meter)
     else:
-        found = _natively(native, problem, meter, partial(_with_others, ordered, nearby))
+        found = _natively(native, problem, meter, partial(_with_others, ordered, nearby()))
     if isinstance(found, SearchStopped) and found.event < ordered:
         # The other searches were stuck where there is an order, so they suspect the wrong result.
         return SearchStopped(found.why, ordered, missing_declarations=found.missing_declarations)
