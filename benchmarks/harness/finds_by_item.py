@@ -17,20 +17,23 @@ from benchmarks.tables import add_write_option, format_table, write_table
 from gong.harness.search.record.contents import RECORD_FILE, RunEntry, read_record
 
 _COLUMNS: Final = ("Item", "Runs", "CPU seconds", "Share", "Finds", "Finds per CPU minute")
+_STORM: Final = "storm"
+"""Its further runs get a row of their own, because they show what a larger share would find."""
 
 
-def _runs(directories: Iterable[Path]) -> Iterator[RunEntry]:
+def _searches(directories: Iterable[Path]) -> Iterator[list[RunEntry]]:
     for directory in directories:
         for file in sorted(directory.rglob(RECORD_FILE)):
-            yield from read_record(file.parent).runs
+            yield [run for run in read_record(file.parent).runs if run.item and run.cpu_s]
 
 
-def table(runs: Iterable[RunEntry]) -> str:
+def table(searches: Iterable[list[RunEntry]]) -> str:
     """Return a row for each item, with the most productive first."""
     by_item = defaultdict[str, list[RunEntry]](list)
-    for run in runs:
-        if run.item and run.cpu_s:
-            by_item[run.item].append(run)
+    for runs in searches:
+        storms = [run for run in runs if run.item == _STORM]
+        for run in runs:
+            by_item["further storms" if run in storms[1:] else run.item].append(run)
     seconds = {item: sum(run.cpu_s for run in own) for item, own in by_item.items()}
     finds = {item: sum(run.outcome == "failed" for run in own) for item, own in by_item.items()}
     total_s = sum(seconds.values())
@@ -54,9 +57,9 @@ def main() -> None:
     parser.add_argument("directories", nargs="+", type=Path, metavar="DIRECTORY")
     add_write_option(parser, _COLUMNS[0])
     options = parser.parse_args()
-    if not (runs := [*_runs(options.directories)]):
+    if not any(searches := [*_searches(options.directories)]):
         parser.error(f"there is no {RECORD_FILE} with a run below these directories")
-    print(text := table(runs))
+    print(text := table(searches))
     if options.write:
         write_table(options.write, text)
 

@@ -447,7 +447,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         throughput=round(figures.overall.throughput, 1),
         latency_ms=_latency_of(figures),
         cluster_size=run.options.nodes,
-        restarts=sum(len(fault.nodes) for fault in run.timeline.faults if fault.is_crash),
+        restarts=run.timeline.killed_nodes,
         leader_changes=figures.leader_changes,
         faults=stats.faults,
         fault_times=stats.times,

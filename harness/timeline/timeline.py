@@ -105,6 +105,12 @@ class Timeline:
     def _writes(self) -> Successes:
         return self.successes({Access.WRITE, Access.UNKNOWN})
 
+    @property
+    def killed_nodes(self) -> int:
+        """How often a fault has killed a node. A storm counts with each of its parts."""
+        parts = (part for fault in self.faults for part in fault.parts or [fault])
+        return sum(len(part.nodes) for part in parts if part.is_crash)
+
     def gap_s(self, start: float, end: float) -> float:
         """Return for how many seconds of a period gong's own loop did not run."""
         return overlap(self._loop_gaps, start, end) / NS_PER_S

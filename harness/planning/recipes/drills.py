@@ -52,6 +52,11 @@ _DISK_FACTOR: Final = 1.7
 """Every second storm has gong's disks, which make a trial cost about so many times as much."""
 _OF_THE_REST: Final = 0.6
 """The trials of a storm differ widely in their cost, so a run is planned for this share of what is left."""
+_STORM_STARTS: Final = 7
+"""The restarts of an average trial. Fewer are counted if a start is cheap, because its estimate then
+consists mostly of what a run costs anyway."""
+_UNMEASURED_TRIALS: Final = 2
+"""The trials of a storm before any run has finished. Each may cost ten times as much as on a small server."""
 _before_trials: Final = partial(Profile, rate=(30, 50), length_s=10, clients=(4,), maintenance=0)
 """The load before the first trial. A drill calls the maintenance by itself."""
 
@@ -167,10 +172,14 @@ def storms(faults: Sequence[str], situation: Situation) -> PartialOptions:
     if situation.turn and _may_watch_files(situation):
         has_disks = situation.turn % 2 == 1
         factor = _DISK_FACTOR if has_disks else 1 / _DISK_FACTOR
+    costs = situation.choices.memory.costs
     # At the limit of its search, a run is cancelled without a check of its trials.
-    limit_s = _OF_THE_REST * situation.choices.memory.costs.room.rest_s
+    limit_s = _OF_THE_REST * costs.room.rest_s
+    starts = _STORM_STARTS if costs.has_costly_start(situation.options.nodes) else 3
+    most = 20 if costs.runs else _UNMEASURED_TRIALS
+    operations, seconds = 15 * storm.STEPS, 2 * _TRIAL_S
     trials = _trials(
-        situation, 15 * storm.STEPS, 2 * _TRIAL_S, starts=3, most=20, factor=factor, limit_s=limit_s
+        situation, operations, seconds, starts=starts, most=most, factor=factor, limit_s=limit_s
     )
     keys, length_s = 4 * storm.STEPS * trials, 9 * _TRIAL_S * trials + USUAL_HOLD_S
     drawn = _sized(drawn, situation, trials, length_s=length_s, keys=keys)

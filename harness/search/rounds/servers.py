@@ -1,4 +1,8 @@
-"""What a round owes to a server or an embedded store, in the order of the first turns."""
+"""What a round owes to a server or an embedded store, in the order of the first turns.
+
+The order and the storms' share follow the finds of each item for its CPU time, which
+`benchmarks.harness.finds_by_item` measures.
+"""
 
 from collections.abc import Iterator
 from itertools import chain
@@ -21,8 +25,8 @@ _FEW_REQUESTS: Final = 200
 """A workload needs only these if a richer one has all of its operations."""
 _BULK_SERVED: Final = BULK_WRITES * 9 // 10
 """A healthy server may refuse a few of the writes."""
-_STORM_SHARE: Final = 0.3
-"""Storms find bugs that no other item does, but they also miss some."""
+_STORM_SHARE: Final = 0.25
+"""The first storm finds the most bugs of any item, but further ones find fewer than the scenarios."""
 _MAIN_KINDS: Final = 10
 """The first run of a search injects two kinds of fault, and one further run has time for eight."""
 
@@ -39,6 +43,8 @@ def of_servers(test: Possibilities) -> Iterator[Obligation]:
     # What is particular to this system alternates with the faults of its leader.
     of_leader = _of_replication(test) if test.usual.has_leader else ()
     yield from in_turns(of_leader, _particular(test))
+    if test.usual.has_leader:
+        yield from (*_kills_of_voters(test), *_at_crash_points(test), *_thin_quorums(test))
     # On a single node, a recovery is all that a kill can test, and the storage drills do that better.
     if test.usual_size > 1:
         yield from _kills_during_stalls(test)
@@ -59,16 +65,30 @@ def _particular(test: Possibilities) -> Iterator[Obligation]:
         _kills_after_maintenance(test),
         _rolling_upgrade(test),
     )
-    yield from test.owe("progress", 4)
     yield from _of_recommended_faults(test)
 
 
 def _of_replication(test: Possibilities) -> Iterator[Obligation]:
-    elections = [*test.owe_each_kind("elections", 3)]
-    yield from _one_of_each(test, "the main kinds of fault", _ordinary_kinds(test)[:_MAIN_KINDS])
-    yield from elections[:1]
-    # The largest minority of three nodes is the leader alone, so five test more. The drill has four styles.
+    yield from test.owe_each_kind("elections", 3)
+    # A server may take snapshots by itself, so it gets one run even if its test declares nothing.
+    amount, measure = (10, Measure.FAULTS) if expects_snapshots(test.usual) else (1, Measure.RUNS)
     yield from test.owe(
+        "catching up", amount, measure, kinds=["catching-up"], workloads=with_keys(test.usual)
+    )
+    # This finds less than the crash points, but it is cheap, and gives a short search its breadth.
+    yield from _one_of_each(test, "the main kinds of fault", _ordinary_kinds(test)[:_MAIN_KINDS])
+
+
+def _kills_of_voters(test: Possibilities) -> list[Obligation]:
+    if not test.usual.allows("kill-voters"):
+        return []
+    name, kinds, sizes = "kills of voters", ["kill-voters"], test.full_sizes
+    return test.owe("one of each fault", 2, Measure.FAULTS, name=name, kinds=kinds, sizes=sizes)
+
+
+def _thin_quorums(test: Possibilities) -> list[Obligation]:
+    """The largest minority of three nodes is the leader alone, so five test more. The drill has four styles."""
+    return test.owe(
         "thin quorums",
         8,
         Measure.FAULTS,
@@ -76,23 +96,14 @@ def _of_replication(test: Possibilities) -> Iterator[Obligation]:
         best_size=5,
         carries_workloads=True,
     )
-    # A server may take snapshots by itself, so it gets one run even if its test declares nothing.
-    amount, measure = (10, Measure.FAULTS) if expects_snapshots(test.usual) else (1, Measure.RUNS)
-    yield from test.owe(
-        "catching up", amount, measure, kinds=["catching-up"], workloads=with_keys(test.usual)
-    )
-    yield from elections[1:]
 
 
 def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
+    yield from test.owe("progress", 4)
     if not test.usual.has_leader:
-        yield from _of_replication(test)
+        yield from (*_of_replication(test), *_thin_quorums(test))
     yield from _one_of_each(test, "the other kinds of fault", _ordinary_kinds(test)[_MAIN_KINDS:])
-    if test.usual.allows("kill-voters"):
-        name, kinds, sizes = "kills of voters", ["kill-voters"], test.full_sizes
-        yield from test.owe(
-            "one of each fault", 2, Measure.FAULTS, name=name, kinds=kinds, sizes=sizes
-        )
+    yield from _kills_of_voters(test)
     yield from test.owe("named faults", max(3, len(test.usual.named)), carries_workloads=True)
     for size in sorted(test.sizes, key=lambda size: size != test.usual_size):
         recipe = test.plain_recipe(size)

@@ -61,6 +61,7 @@ def test_faults_at_events_are_counted_and_repeat_in_a_replay(tmp_path):
     handover = Handover(storm_kinds=("kill", "kill-all", "break", "partition-one", "power-cut"))
     finished = run(tmp_path, "raft", trials=2, watches_files=True, handover=handover)
     finished.assert_passed()
+    assert finished.result["restarts"] > 2  # a search estimates the cost of a start from these
     tried = [each["event"] for each in finished.result["events"]["events"] if each["tried"]]
     assert {"message", "file"} <= {event.partition(":")[0] for event in tried}
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"

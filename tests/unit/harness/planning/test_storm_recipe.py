@@ -63,13 +63,24 @@ def test_every_second_storm_sees_the_file_operations_if_the_test_allows_that(
     assert ("power-cut" in second.options.handover.storm_kinds) == cuts_power
 
 
+def trials_with(costs):
+    experience = Experience(assignment=Assignment(recipe="storm"), costs=costs)
+    options = {"vary": True, "virtual_time": True, "seed": 1, "nodes": 3}
+    job = Job(options=options, experience=experience)
+    return prepare_job(job, gong.Test(Server)).options.trials
+
+
 def test_a_storm_near_the_limit_of_its_search_has_fewer_trials():
     def trials(rest_s):
-        costs = Costs(room=Room(rest_s=rest_s))
-        experience = Experience(assignment=Assignment(recipe="storm"), costs=costs)
-        options = {"vary": True, "virtual_time": True, "seed": 1, "nodes": 3}
-        return prepare_job(
-            Job(options=options, experience=experience), gong.Test(Server)
-        ).options.trials
+        return trials_with(Costs(runs=1, room=Room(rest_s=rest_s)))
 
     assert trials(1000) == trials(30) > trials(10) > trials(1) == 1
+
+
+def test_a_storm_is_short_until_a_run_has_shown_what_the_system_costs():
+    assert trials_with(Costs()) == 2 < trials_with(Costs(runs=1))
+
+
+def test_the_restarts_of_a_storm_fit_into_its_allowance_if_they_are_costly():
+    costs = Costs(runs=1, start_s=3, room=Room(node_start_s=3))
+    assert 0 < trials_with(costs) * 7 * costs.start_s <= costs.allowance_s(3)

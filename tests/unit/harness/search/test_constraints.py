@@ -56,7 +56,8 @@ def test_even_a_short_search_has_a_run_for_each_named_fault(prepared, gong):
 def test_a_search_is_undecided_if_no_run_with_a_named_fault_has_passed(prepared, gong):
     done = gong(*SEARCH, "--time=6.5", "--faults=all,break", "--json")
     result = json.loads(done.out)
-    assert (done.code, result["search"]["undecided"], result["runs"]) == (2, 1, 6)
+    undecided = sum("break" in run.options.named_faults for run in prepared[:6])
+    assert (done.code, result["search"]["undecided"], result["runs"]) == (2, undecided, 6)
     assert "--faults names break, which no run with a verdict has tested" in result["reason"]
 
 
@@ -78,7 +79,7 @@ def test_a_pass_names_its_most_important_gaps_first(prepared, gong):
     text = " ".join(gong(*SEARCH, "--time=2.5", "--virtual-time").out.split())
     assert "ruled out" not in text
     assert "not tested pause-leader, " in text
-    assert "remaining the main kinds of fault, kills after leads, " in text
+    assert "remaining elections with partition-new-leaders, kills after leads, " in text
 
 
 def test_options_that_are_valid_only_together_do_not_keep_a_search_from_starting(prepared, gong):
