@@ -44,7 +44,8 @@ def of_servers(test: Possibilities) -> Iterator[Obligation]:
     of_leader = _of_replication(test) if test.usual.has_leader else ()
     yield from in_turns(of_leader, _particular(test))
     if test.usual.has_leader:
-        yield from (*_kills_of_voters(test), *_at_crash_points(test), *_thin_quorums(test))
+        yield from (*_kills_of_voters(test), *_at_crash_points(test))
+    yield from test.owe("progress", 4)
     # On a single node, a recovery is all that a kill can test, and the storage drills do that better.
     if test.usual_size > 1:
         yield from _kills_during_stalls(test)
@@ -86,9 +87,11 @@ def _kills_of_voters(test: Possibilities) -> list[Obligation]:
     return test.owe("one of each fault", 2, Measure.FAULTS, name=name, kinds=kinds, sizes=sizes)
 
 
-def _thin_quorums(test: Possibilities) -> list[Obligation]:
-    """The largest minority of three nodes is the leader alone, so five test more. The drill has four styles."""
-    return test.owe(
+def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
+    if not test.usual.has_leader:
+        yield from _of_replication(test)
+    # The largest minority of three nodes is the leader alone, so five test more. The drill has four styles.
+    yield from test.owe(
         "thin quorums",
         8,
         Measure.FAULTS,
@@ -96,12 +99,6 @@ def _thin_quorums(test: Possibilities) -> list[Obligation]:
         best_size=5,
         carries_workloads=True,
     )
-
-
-def _of_failovers(test: Possibilities) -> Iterator[Obligation]:
-    yield from test.owe("progress", 4)
-    if not test.usual.has_leader:
-        yield from (*_of_replication(test), *_thin_quorums(test))
     yield from _one_of_each(test, "the other kinds of fault", _ordinary_kinds(test)[_MAIN_KINDS:])
     yield from _kills_of_voters(test)
     yield from test.owe("named faults", max(3, len(test.usual.named)), carries_workloads=True)
