@@ -34,6 +34,8 @@ def _cure(launch: Launch, project: Project, logged: str, status: int | None) -> 
     program, *arguments = launch.command
     path = str(project.data / program) if "/" in program else program
     if not shutil.which(path, path=launch.environment.get("PATH")):
+        if re.match(r"\w+=", program):
+            return f"No shell runs this command, so put `env` before {program}."
         if os.access(path, os.F_OK):
             return f"{program} is not an executable file. Use chmod +x, or name its interpreter."
         return f"{program} is neither beside the test nor on PATH. Build or install it first."

@@ -71,8 +71,12 @@ class _Measurement:
                 self.failed_at_steps += reached_by(result).issuperset(retry.scenario.goals)
             if result.run is not None:
                 shutil.rmtree(result.run)
-            runs = retry.outcomes.total()
-            self.show_progress(f"under new schedules, {self.failed} of {runs} failed again")
+            counted = self.failed + retry.times_reached
+            others = retry.outcomes.total() - counted
+            self.show_progress(
+                f"under new schedules, {self.failed} of {counted} failed again"
+                + f"; {others} more did not test the steps" * bool(others)
+            )
 
     @property
     def _is_enough(self) -> bool:

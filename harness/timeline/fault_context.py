@@ -204,7 +204,8 @@ def _came_before(faults: Sequence[Fault]) -> str:
 def _likeliest_first(faults: Sequence[Fault], involved: Sequence[Operation]) -> list[Fault]:
     """Prefer the faults during an operation, and then those right after the last one but one.
 
-    That is usually a write, whose loss may be noticed much later.
+    That is usually a write, whose loss may be noticed much later. If the list is too long to show, the
+    crashes come after its first half, because they can do lasting damage.
     """
     since = sorted({each.call_time for each in involved})[-2:][0]
 
@@ -212,7 +213,10 @@ def _likeliest_first(faults: Sequence[Fault], involved: Sequence[Operation]) -> 
         is_during = any(active_during(operation, [fault]) for operation in involved)
         return not is_during, fault.end < since, abs(fault.start - since)
 
-    return sorted(faults, key=rank)
+    ranked, half = sorted(faults, key=rank), LISTED_MAX // 2
+    if len(ranked) > LISTED_MAX:
+        ranked[half:] = sorted(ranked[half:], key=lambda fault: not fault.is_crash)
+    return ranked
 
 
 def _listed(texts: Iterable[str], most: int) -> list[str]:

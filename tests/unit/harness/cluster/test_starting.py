@@ -90,6 +90,7 @@ async def test_a_failed_start_shows_the_error_that_precedes_the_last_lines(tmp_p
     ("command", "cure"),
     [
         ("./absent", "Build or install it"),
+        ("LEVEL=debug true", "put `env` before LEVEL=debug"),
         ("./test_starting.py", "not an executable file"),
         ("cat test_starting.py", "If the nodes may share it"),
         ("echo Address already in use", "port of another node"),

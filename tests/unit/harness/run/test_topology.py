@@ -90,3 +90,19 @@ def test_a_fault_that_is_known_to_have_hit_the_request_is_listed_first(tmp_path)
     blamed = faults_of(load(path))[-1:]
     lines = faults_in_words(found, load(path), is_of_state=True, blamed=blamed)
     assert lines[1:4] == ["  - kill on n8", "Other faults active at that time:", "  - kill on n1"]
+
+
+def test_a_kill_between_two_steps_is_not_hidden_by_the_many_faults_during_them(tmp_path):
+    with Recorder(path := tmp_path / "history.jsonl") as recorder:
+        call = recorder.invoke(0, "put", value=7)
+        for node in range(1, 9):
+            recorder.annotate("nemesis", "pause", {"node": f"n{node}"})
+            recorder.annotate("nemesis", "resume", {"node": f"n{node}"})
+        recorder.ok(call, None)
+        recorder.annotate("nemesis", "kill", {"node": "n2"})
+        recorder.annotate("nemesis", "restart", {"node": "n2"})
+        recorder.ok(recorder.invoke(0, "get"), None)
+    steps = [SimpleNamespace(operation=number) for number in (0, 1)]
+    lines = faults_in_words(SimpleNamespace(timeline=steps, culprit=1, core=None), load(path))
+    assert lines[1].startswith("  - pause on n1")
+    assert lines[4].startswith("  - kill on n2")
