@@ -167,12 +167,12 @@ def test_a_round_plans_every_plain_kind(system, seed):
 
 @pytest.mark.parametrize("jobs", [1, 2, 8])
 @pytest.mark.parametrize("seed", [0, 100, 200])
-def test_a_search_tests_the_leader_before_it_repeats_a_recipe(seed, jobs):
+def test_a_search_tests_the_leader_before_it_repeats_a_run(seed, jobs):
     runs, _ = planned_search(Cluster, 9, first_seed=seed, jobs=jobs)
-    runs = [run for run in runs if recipe(run) != "storm"][:6]
-    assert len({*map(recipe, runs)}) == len(runs)
+    runs = [run for run in runs if recipe(run) != "storm"][:7]
+    assert len({(recipe(run), *run.kinds) for run in runs}) == len(runs)
     assert {name for run in runs for name in kinds_in_time(run)} >= {
         *("kill-leader", "pause-leader", "partition-leader"),
-        *("thin-quorums", "kill-all", "membership"),
+        *("kill-new-leaders", "partition-new-leaders", "kill-all", "membership"),
     }
     assert "elections" in map(recipe, runs)

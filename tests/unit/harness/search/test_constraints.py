@@ -103,7 +103,7 @@ def test_concurrent_runs_neither_repeat_nor_skip_a_recipe(prepared, gong):
     gong(*SEARCH, "--jobs=4", "--time=4.5", "--virtual-time")
     names = [*map(recipe, prepared)]
     assert len(names) == 16
-    assert {"kills and partitions", "elections", "thin quorums", "catching up"} <= {*names}
+    assert {"kills and partitions", "elections", "sole witness", "catching up"} <= {*names}
     assert len({*names}) >= 10
 
 
@@ -114,7 +114,7 @@ def test_runs_differ_even_if_the_search_cannot_load_the_system(prepared, gong, m
     monkeypatch.setattr("gong.harness.cli.search.try_out", on_a_worker)
     gong(*SEARCH, "--jobs=4", "--time=4.5", "--virtual-time")
     names = {*map(recipe, prepared)}
-    assert {"kills and partitions", "elections", "thin quorums", "catching up"} <= names
+    assert {"kills and partitions", "elections", "sole witness", "catching up"} <= names
 
 
 def test_a_follower_catches_up_once_even_if_the_adapter_declares_nothing():
