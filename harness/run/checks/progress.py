@@ -6,7 +6,7 @@ of the majority sent a write after the bound that went unserved. An operation of
 a stall, because it may be a write, but it proves no progress either.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Final
@@ -25,6 +25,7 @@ from gong.harness.timeline.bands import node_number
 from gong.harness.timeline.failovers import Failover, unconfirmed_delays
 from gong.harness.timeline.faults import CLIENTS, Fault
 from gong.harness.timeline.successes import operations_at
+from gong.history import Event
 from gong.history.analysis import NS_PER_MS, NS_PER_S
 lazy from gong.harness.stats.outage_limit import too_busy
 
@@ -210,10 +211,21 @@ def _periods(run: EndedRun) -> Iterator[_Period]:
             yield _Period(start, end, active, everyone - broken)
 
 
+def _ends_of_holds(annotations: Iterable[Event]) -> Iterator[tuple[Event, Event]]:
+    """Pair the annotations. Concurrent writers each wait, and count as one until the first of them ends."""
+    begin, waiting = None, 0
+    for each in annotations:
+        if each.f == HOLD:
+            begin, waiting = begin if waiting else each, waiting + 1
+        elif each.f == HOLD_ENDS and waiting:
+            if begin is not None:
+                yield begin, each
+            begin, waiting = None, waiting - 1
+
+
 def _holds(run: EndedRun) -> Iterator[_Period]:
     """Yield the periods in which a drill has waited for a majority, and no other fault was in place."""
-    events = [each for each in run.history.annotations if each.f in {HOLD, HOLD_ENDS}]
-    for begin, end in zip(events[::2], events[1::2], strict=False):
+    for begin, end in _ends_of_holds(run.history.annotations):
         assert begin.time is not None
         assert end.time is not None
         assert isinstance(begin.value, dict)

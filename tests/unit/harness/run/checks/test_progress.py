@@ -39,7 +39,7 @@ def findings(tmp_path):
                         recorder.annotate("nemesis", name, value | {"starts": number})
                     if second == 20:
                         recorder.annotate("nemesis", "heal", {"ends": number})
-                if "hold" in header and second in {2, 20}:
+                for _ in range(header.get("holds", 1) * ("hold" in header and second in {2, 20})):
                     recorder.annotate("nemesis", HOLD if second == 2 else HOLD_ENDS, header["hold"])
                 if "other" in header:
                     recorder.ok(recorder.invoke(0, header["other"], node="n2"), 7)
@@ -172,8 +172,9 @@ DRILL = ("storm", {"node": "n1", "declares": {"is_confined": False}})
 HELD = {"nodes": ["n2", "n3"], "grace_s": 10, "is_cut_short": False}
 
 
-def test_a_majority_that_a_drill_has_held_breaks_the_promise(findings):
-    [failure] = findings(DRILL, hold=HELD).failures
+@pytest.mark.parametrize("holds", [1, 2, 3])
+def test_a_majority_that_a_drill_has_held_breaks_the_promise(findings, holds):
+    [failure] = findings(DRILL, hold=HELD, holds=holds).failures
     assert failure == (
         "no progress: no write succeeded for 18.0 s, starting at 2.0 s, although n2 and n3 were up "
         "and connected; the promise is 5 s"
