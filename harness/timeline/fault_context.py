@@ -204,8 +204,8 @@ def _came_before(faults: Sequence[Fault]) -> str:
 def _likeliest_first(faults: Sequence[Fault], involved: Sequence[Operation]) -> list[Fault]:
     """Prefer the faults during an operation, and then those right after the last one but one.
 
-    That is usually a write, whose loss may be noticed much later. If the list is too long to show, the
-    crashes come after its first half, because they can do lasting damage.
+    That is usually a write, whose loss may be noticed much later. If only some faults can be listed, crashes
+    get the second half of those places, because they can do lasting damage.
     """
     since = sorted({each.call_time for each in involved})[-2:][0]
 

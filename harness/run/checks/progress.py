@@ -216,7 +216,9 @@ def _ends_of_holds(annotations: Iterable[Event]) -> Iterator[tuple[Event, Event]
     begin, waiting = None, 0
     for each in annotations:
         if each.f == HOLD:
-            begin, waiting = begin if waiting else each, waiting + 1
+            if not waiting:
+                begin = each
+            waiting += 1
         elif each.f == HOLD_ENDS and waiting:
             if begin is not None:
                 yield begin, each

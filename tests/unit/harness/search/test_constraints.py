@@ -56,8 +56,7 @@ def test_even_a_short_search_has_a_run_for_each_named_fault(prepared, gong):
 def test_a_search_is_undecided_if_no_run_with_a_named_fault_has_passed(prepared, gong):
     done = gong(*SEARCH, "--time=6.5", "--faults=all,break", "--json")
     result = json.loads(done.out)
-    undecided = sum("break" in run.options.named_faults for run in prepared[:6])
-    assert (done.code, result["search"]["undecided"], result["runs"]) == (2, undecided, 6)
+    assert (done.code, result["search"]["undecided"], result["runs"]) == (2, 2, 6)
     assert "--faults names break, which no run with a verdict has tested" in result["reason"]
 
 
