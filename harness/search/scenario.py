@@ -13,7 +13,7 @@ from msgspec import Struct, structs
 from gong.harness.cluster.disk.tripwire import operations_at
 from gong.harness.diagnosis.fingerprint import Fingerprint, Signature
 from gong.harness.errors import InputError
-from gong.harness.faults.drills.storm import KINDS as STORM_KINDS
+from gong.harness.faults.drills.storm_steps import KINDS as STORM_KINDS
 from gong.harness.faults.kinds import OF_ALL_NODES
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
 from gong.harness.planning.memory import Assignment, Experience

@@ -1,8 +1,9 @@
 """The drill that crashes a follower after each file operation with which it catches up.
 
 Installing a snapshot takes several steps: the follower stores it, renames it, and discards its log. A
-crash at a random time seldom falls between two of them. Each trial therefore crashes the follower after
-the first operation that no earlier trial has had, until one trial gets through without finding any.
+crash at a random time seldom falls between two of them. A trial therefore crashes the follower after
+the first operation that has had no crash yet. The leader then usually sends the snapshot again, so the
+trial goes on to the next operation. The drill is complete when a trial gets through without finding any.
 """
 
 from collections.abc import Iterator
@@ -19,15 +20,17 @@ from gong.harness.faults.fault import Actions, Need
 from gong.harness.faults.moments.watch import FILE, Choice, Event
 from gong.harness.faults.plan import Moment, Step
 
+CRASHES_MAX: Final = 12
+"""The crashes of one trial. They include those after the file operations of the follower's recovery."""
 _REST: Final = "any later file operations"
 """The target that is hit by a trial which finds no new operation."""
 
 
 class CatchingUpCrashes(CatchingUp):
-    """Like `catching-up`, but each trial crashes the follower after another of its file operations."""
+    """Like `catching-up`, but crashes the follower after each of its file operations in turn."""
 
     needs = (*CatchingUp.needs, Need.DISK)
-    optional = ("power-cut", "break")
+    optional = ("power-cut", "break", "kill-all")
     _background: Background | None = None
     _has_caught_up = False
 
@@ -42,7 +45,7 @@ class CatchingUpCrashes(CatchingUp):
         }
 
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step | Choice]:
-        """Propose a trial, and note its target in the `hits` of the run."""
+        """Propose a trial, and note its targets in the `hits` of the run."""
         hits, focus = cluster.stats.survey.hits, cluster.stats.survey.focus
         if hits.get(_REST):
             if focus:
@@ -65,24 +68,31 @@ class CatchingUpCrashes(CatchingUp):
         yield step("leave-behind")
         yield step("change", count=WRITES)
         yield step("snapshot", withholds=False)
-        yield step("reconnect")
         at = Moment(FILE, nodes="same", within_s=cluster.system.start_timeout_s)
-        yield Choice(at, crash_at, lambda event: inf if _operation(event) in done else 0)
-        if cluster.event:
-            hits[_operation(cluster.event)] = 1
-        elif self._has_caught_up:
-            hits[_REST] = 1
+        for crashes in range(CRASHES_MAX):
+            yield step("reconnect", restarts=True) if crashes else step("reconnect")
+            yield Choice(at, crash_at, lambda event: inf if _operation(event) in done else 0)
+            if not cluster.event:
+                # After a crash, the follower may have needed no snapshot any more.
+                hits[_REST] = int(self._has_caught_up and not crashes)
+                break
+            done.add(operation := _operation(cluster.event))
+            hits[operation] = 1
         yield step("restart")
         yield step("catch-up", wait_s=0, crashes=False)
         yield step("lead")
 
-    async def _reconnect(self, cluster: ClusterControl, random: Random) -> None:
+    async def _reconnect(
+        self, cluster: ClusterControl, random: Random, *, restarts: bool = False
+    ) -> None:
         """Let the victim catch up as soon as the next step has aimed its disk."""
         victim, self._has_caught_up = self._victim(), False
         majority = [*self._others()[: len(cluster.nodes) // 2], victim]
 
         async def catch_up() -> None:
             await self._keep_together(majority)
+            if restarts:
+                await self._start_victim(cluster)
             is_serving = await self._find_server(majority, random)
             await self._settle()  # it may go on to remove its old files
             self._has_caught_up = is_serving
@@ -95,7 +105,8 @@ class CatchingUpCrashes(CatchingUp):
         """Crash the victim at the point at which it is held."""
         if self._background:
             self._background.cancel()
-        if how != "kill":
+        # A system that cannot lose all nodes at once may keep some of its state only in memory.
+        if how != "kill" or "kill-all" in self.left_out:
             self.ledger.hold.damaged.add(self._victim())
         await crash(cluster, random, how=how)
 
@@ -104,6 +115,9 @@ class CatchingUpCrashes(CatchingUp):
         if self._background:
             await self._background.finish()
         self._background = None
+        await self._start_victim(cluster)
+
+    async def _start_victim(self, cluster: ClusterControl) -> None:
         await cluster.start(self._victim())
         cluster.stats.crash_points.unrecovered = ""
 

@@ -138,6 +138,18 @@ class Aims:
             events += random.choices(expected, [*map(self._coverage.weight, expected)])
         return self._step_at(aim, events, within_s, random) if events else None
 
+    def at_one_of(self, events: Sequence[str], within_s: float, random: Random) -> Step | None:
+        """Return a step that waits for only one of these events, with the fault that it has met least."""
+        if not self._aims:
+            return None
+        (signature,) = random.choices(events, [*map(self._coverage.weight, events)])
+        return self._step_at(self._least_tried(signature, random), [signature], within_s, random)
+
+    def _least_tried(self, signature: str, random: Random) -> Aim:
+        aims = [aim for aim in self._aims if signature.partition(":")[0] in aim.sources]
+        random.shuffle(aims)
+        return min(aims, key=lambda each: self._coverage.tries_of(str(each), signature))
+
     def _draw_rare(self, aim: Aim, random: Random) -> list[str]:
         """Return the events that a fault waits for, with the most promising first."""
         sources = {*aim.sources} - (set() if self._cluster.has_disks else {FILE})
@@ -169,10 +181,7 @@ class Aims:
         # Many events need a write, and an earlier one may have been pending.
         if last.kind != "serve":
             yield Step(kind="serve", options={"within_s": within_s, "waits": False}, stays=True)
-        aims = [aim for aim in self._aims if signature.partition(":")[0] in aim.sources]
-        random.shuffle(aims)
-        aim = min(aims, key=lambda each: self._coverage.tries_of(str(each), signature))
-        step = self._step_at(aim, [signature], within_s, random)
+        step = self._step_at(self._least_tried(signature, random), [signature], within_s, random)
         yield step
         if self._cluster.event is None:
             self._causes.note_miss(signature)

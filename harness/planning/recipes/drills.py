@@ -12,8 +12,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from gong.harness.faults.coverage.handover import Handover
-from gong.harness.faults.drills import storm
+from gong.harness.faults.drills import storm, storm_steps
 from gong.harness.faults.drills.catching_up import WRITES
+from gong.harness.faults.drills.catching_up_crashes import CRASHES_MAX
 from gong.harness.faults.drills.hold import USUAL_HOLD_S
 from gong.harness.faults.drills.quorums import RESETS, STEPS
 from gong.harness.faults.drills.storage import GROUPS, SoleWitness
@@ -158,10 +159,10 @@ def _kinds_of_storms(situation: Situation) -> tuple[str, ...]:
     if drill in situation.named:
         names.update(drill.usual_kinds())
     if "partition" in names:
-        names |= {*storm.SHAPES} - {*drill.left_out}
+        names |= {*storm_steps.SHAPES} - {*drill.left_out}
     if not situation.options.virtual_time:
         names.discard("clock-jump")
-    return tuple(kind for kind in storm.KINDS if kind in names)
+    return tuple(kind for kind in storm_steps.KINDS if kind in names)
 
 
 def storms(faults: Sequence[str], situation: Situation) -> PartialOptions:
@@ -177,11 +178,11 @@ def storms(faults: Sequence[str], situation: Situation) -> PartialOptions:
     limit_s = _OF_THE_REST * costs.room.rest_s
     starts = _STORM_STARTS if costs.has_costly_start(situation.options.nodes) else 3
     most = 20 if costs.runs else _UNMEASURED_TRIALS
-    operations, seconds = 15 * storm.STEPS, 2 * _TRIAL_S
+    operations, seconds = 15 * storm_steps.STEPS, 2 * _TRIAL_S
     trials = _trials(
         situation, operations, seconds, starts=starts, most=most, factor=factor, limit_s=limit_s
     )
-    keys, length_s = 4 * storm.STEPS * trials, 9 * _TRIAL_S * trials + USUAL_HOLD_S
+    keys, length_s = 4 * storm_steps.STEPS * trials, 9 * _TRIAL_S * trials + USUAL_HOLD_S
     drawn = _sized(drawn, situation, trials, length_s=length_s, keys=keys)
     kinds = _kinds_of_storms(situation)
     if has_disks:
@@ -224,26 +225,27 @@ def expects_snapshots(situation: Situation) -> bool:
     return is_named or bool(declared and (declared.maintenance or declared.settings))
 
 
-def catching_up(faults: Sequence[str], situation: Situation) -> PartialOptions:
+def catching_up(faults: Sequence[str], situation: Situation, starts: int = 0) -> PartialOptions:
     """Take the settings with which the nodes compact their logs."""
     drawn = _before_trials(rate=(10, 20), clients=(6,), has_all_settings=True)(faults, situation)
-    trials = _trials(situation, WRITES + 6 * BATCH, _TRIAL_S, most=10)  # two of each style
+    operations, most = WRITES + 6 * BATCH, 10  # two trials of each style
+    trials = _trials(situation, operations, _TRIAL_S, most=most, starts=starts)
     length_s = 4 * _TRIAL_S * trials + USUAL_HOLD_S
     return _sized(drawn, situation, trials, length_s=length_s, keys=3 * BATCH * trials)
 
 
 def of_snapshot_crashes(situation: Situation) -> list[str] | None:
-    """Require what `catching-up` does, snapshots, and that the test allows kills at crash points."""
+    """Require what `catching-up` does, and that the test allows kills at crash points."""
     drill = situation.registry["catching-up-crashes"]
     is_allowed = situation.allows(drill.name, "catching-up", "crash-points", "kill")
-    is_useful = is_allowed and of_snapshots(situation) and expects_snapshots(situation)
+    is_useful = is_allowed and of_snapshots(situation)
     return [drill.name] if is_useful or drill in situation.named else None
 
 
 def snapshot_crashes(faults: Sequence[str], situation: Situation) -> PartialOptions:
     """Tell the drill which file operations the earlier runs have had."""
     handover = Handover(focus=situation.assignment.focus)
-    return catching_up(faults, situation) | {"handover": handover}
+    return catching_up(faults, situation, starts=CRASHES_MAX // 2) | {"handover": handover}
 
 
 def of_storage(name: str, situation: Situation) -> list[str] | None:

@@ -45,6 +45,13 @@ def of_servers(test: Possibilities) -> Iterator[Obligation]:
     yield from in_turns(of_leader, _particular(test))
     if test.usual.has_leader:
         yield from (*_kills_of_voters(test), *_at_crash_points(test))
+    yield from test.owe(
+        "crashes while catching up",
+        measure=Measure.POINTS,
+        kinds=["catching-up-crashes"],
+        focus=Focus(),
+        workloads=with_keys(test.usual),
+    )
     yield from test.owe("progress", 4)
     # On a single node, a recovery is all that a kill can test, and the storage drills do that better.
     if test.usual_size > 1:
@@ -209,13 +216,6 @@ def _of_storage(test: Possibilities) -> Iterator[Obligation]:
     yield from _at_crash_points(test)
     kinds = sorted(test.usual.in_mix(hits_disks), key=importance)
     yield from _one_of_each(test, "the kinds of disk fault", kinds)
-    yield from test.owe(
-        "crashes while catching up",
-        measure=Measure.POINTS,
-        kinds=["catching-up-crashes"],
-        focus=Focus(),
-        workloads=with_keys(test.usual),
-    )
     for method in methods:
         name, focus = f"crashes and disk errors in {method}", Focus(method=method)
         yield from test.owe("sole witness", 5, Measure.POINTS, name=name, focus=focus, best_size=1)

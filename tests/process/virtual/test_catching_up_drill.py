@@ -68,10 +68,11 @@ def test_the_correct_server_passes_without_a_crash_that_is_left_out_and_the_run_
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
 
 
-def test_each_trial_crashes_a_follower_further_into_its_snapshot_and_the_run_repeats(tmp_path):
-    finished = run(tmp_path, "hashicorp", 5, drill="catching-up-crashes")
+def test_one_trial_crashes_a_follower_ever_further_into_its_snapshot_and_the_run_repeats(tmp_path):
+    finished = run(tmp_path, "hashicorp", 1, drill="catching-up-crashes")
     finished.assert_passed()
     tried = [each for each in finished.result["crash_points"]["points"] if each["tried"]]
-    assert [each["tried"] for each in tried] == [1] * 5
+    assert len(tried) >= 5
+    assert {each["tried"] for each in tried} == {1}
     assert any(each["point"].startswith("after `create snapshots/") for each in tried)
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"

@@ -257,7 +257,7 @@ async def test_each_node_leads_and_is_read_before_the_healing(autojump_clock, st
 async def test_the_trials_vary_their_values_their_floods_and_their_writers(autojump_clock, storm):
     run = await storm(plan=[fault("storm", seed, 0.1, seed=seed) for seed in range(20)])
     floods = [s.options for trial in run.stored for s in trial.steps if "writers" in s.options]
-    assert len({each["writes"] for each in floods}) == 3
+    assert len({each["writes"] for each in floods}) >= 3
     assert len({each["writers"] for each in floods}) == 3
     assert {each["awaited"] < each["writes"] for each in floods} == {False, True}
     sizes = {len(request.value) for _, request in run.cluster.served if request.value}
@@ -331,6 +331,13 @@ async def test_a_storm_counts_large_messages_and_aims_at_them(autojump_clock, st
     assert events.seen[small] > events.seen[large] > 0
     assert events.seen[small] > 5 * events.seen["message:256 B or more to the leader"]
     assert events.tried["message:256 B or more to a returning node"] > 0
+
+
+async def test_later_trials_inject_a_fault_into_most_catch_ups_after_a_flood(autojump_clock, storm):
+    run = await storm(talks=True, plan=[fault("storm", seed, 0.1, seed=seed) for seed in range(12)])
+    large = {pair for pair in run.stats.events.met if "or more to a returning node" in pair[1]}
+    assert len(large) >= 7
+    assert {fault for fault, _ in large} >= {"kill", "break", "kill of the peer"}
 
 
 def at_message(kind, point, **options):

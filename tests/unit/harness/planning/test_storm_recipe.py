@@ -4,7 +4,7 @@ import pytest
 
 import gong
 from gong.harness.faults import Need
-from gong.harness.faults.drills.storm import KINDS, SHAPES
+from gong.harness.faults.drills.storm_steps import KINDS, SHAPES
 from gong.harness.loading.jobs import prepare_job
 from gong.harness.planning.costs import Costs, Room
 from gong.harness.planning.memory import Assignment, Experience

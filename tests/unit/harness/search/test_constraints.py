@@ -116,9 +116,12 @@ def test_runs_differ_even_if_the_search_cannot_load_the_system(prepared, gong, m
     assert {"kills and partitions", "elections", "sole witness", "catching up"} <= names
 
 
-def test_a_follower_catches_up_once_even_if_the_adapter_declares_nothing():
+def test_a_follower_catches_up_and_crashes_in_it_even_if_the_adapter_declares_nothing():
     runs, _ = planned_search(varied_systems.Server, 99, rounds=1)
-    assert [name for name in map(recipe, runs) if "catching up" in name] == ["catching up"]
+    assert [name for name in map(recipe, runs) if "catching up" in name] == [
+        "catching up",
+        "crashes while catching up",
+    ]
 
 
 @pytest.mark.parametrize(
