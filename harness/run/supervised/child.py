@@ -103,8 +103,8 @@ def read_ending(directory: Path) -> Observed | None:
     path = directory / FOLDER / ENDING
     if not path.exists():
         return None
-    # The run directory has another path for the parent.
-    text = path.read_text().replace(str(MOUNT_POINT), json.dumps(str(directory))[1:-1])
+    # The run directory has another path for the parent. A command may use it after a `cd`.
+    text = path.read_text().replace(str(MOUNT_POINT), json.dumps(str(directory.absolute()))[1:-1])
     path.unlink()
     return observations.from_json(json.loads(text))
 

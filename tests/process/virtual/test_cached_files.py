@@ -89,6 +89,16 @@ def words_of(result, node="n1"):
     return Path(result["run"], "logs", f"{node}.log").read_text().split()
 
 
+def test_the_command_of_a_failed_start_has_absolute_paths(project):
+    project.write("server.py", "raise SystemExit(3)")
+    command = [sys.executable, "-m", "gong", "run", *OWN, "--out=relative", "--json"]
+    variables = os.environ | {"XDG_CACHE_HOME": str(project.cache)}
+    done = subprocess.run(
+        command, cwd=project.files, env=variables, capture_output=True, check=False
+    )
+    assert f"by hand: (cd {project.files}/relative/" in json.loads(done.stdout)["reason"]
+
+
 def test_a_replay_is_identical_with_a_full_an_empty_and_an_unusable_cache(project):
     first = project.run(*OWN)
     assert (first["outcome"], first["cached"]) == ("passed", ["initial-data"])
