@@ -92,11 +92,11 @@ class Leaders:
         self._claims: dict[tuple[int, str], Claim] = {}
         """The current claims by their nodes and shards, in the order in which they began."""
         self._silent: set[int] = set()
-        """The nodes whose last answer is missing. Their claims stand."""
+        """The nodes whose last answer is missing. Their claims stand until other nodes replace them."""
         self._terms: dict[tuple[int, str], Term | None] = {}
         """The term of each node's latest claim for each shard."""
         self._remembered: set[tuple[int, str]] = set()
-        """The claims with which nodes went down, until they deny them, or lead again."""
+        """The claims with which nodes went down or fell silent, until they deny them, or lead again."""
         self._shards: list[_Shard] = []
         self._may_count = may_be_several
         self.shards: list[str] = []
@@ -116,16 +116,19 @@ class Leaders:
         *,
         down: Collection[int] = (),
         starting: Collection[int] = (),
+        paused: Collection[int] = (),
     ) -> None:
         """Take the answers of one poll, with None for a node that has given none.
 
         A node that is neither in `answers` nor `down` was not asked. An adapter may deny the lead of a
-        node that is `starting` only because it cannot reach that node yet.
+        node that is `starting` only because it cannot reach that node yet. A node that is `paused` keeps
+        its claims, because it is not a new leader when it resumes.
         """
         self._polls += 1
         is_first = not self._unnamed()
         self._remembered.update(key for key in self._claims if key[0] in down)
-        for node, led in {**answers, **dict.fromkeys(down, ())}.items():
+        self._end_replaced_claims([node for node, led in answers.items() if led is None])
+        for node, led in {**answers, **dict.fromkeys(paused), **dict.fromkeys(down, ())}.items():
             if led is not None and node not in down:
                 self._note_changed_roles(node, led, is_starting=node in starting)
             self._note_answer(node, led)
@@ -150,6 +153,13 @@ class Leaders:
         rivals = self._rivals() if self.is_complete else self._waiting()
         claims = [*self.current.values(), *reversed(rivals)]
         self.claimants = [*dict.fromkeys(claim.node for claim in claims)]
+
+    def _end_replaced_claims(self, silent: Collection[int]) -> None:
+        """An adapter may say no only by an exception, and the node may later lead again."""
+        placed = {shard.claim for shard in self._shards}
+        for key in [k for k, each in self._claims.items() if k[0] in silent and each not in placed]:
+            del self._claims[key]
+            self._remembered.add(key)
 
     def _note_changed_roles(self, node: int, led: Led, *, is_starting: bool) -> None:
         """Forget what a node may have remembered, once it has denied that or has won another term."""

@@ -515,8 +515,7 @@ class SystemCluster(Supervisor):
             answers = await _ask_each([n for n in running if n in asked], self._led_by)
         if asked_at >= self.asked_at:  # otherwise a later question has overtaken this one
             down += [n for n in running if not self.is_up(n)]  # it was killed while gong asked
-            # A paused leader keeps its claim, because it is not a new leader when it resumes.
-            self.known_leaders.update(answers | dict.fromkeys(paused), down=down, starting=starting)
+            self.known_leaders.update(answers, down=down, starting=starting, paused=paused)
             if traffic_of(self.network) is None:  # the claims of Maelstrom nodes are gong's guesses
                 claims = answers | dict.fromkeys([*paused, *down])
                 named = {self._members[node].name: each for node, each in claims.items()}

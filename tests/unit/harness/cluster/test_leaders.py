@@ -49,6 +49,26 @@ def test_an_isolated_leader_is_replaced_although_it_claims_the_lead(led):
 
 
 @pytest.mark.parametrize("led", [YES, ("a",)])
+def test_a_node_that_says_no_only_by_exceptions_can_lead_again(led):
+    leaders = leaders_after_faults_began({1: led, 2: None})
+    for old, new in (1, 2), (2, 1), (1, 2):
+        has_successor = leaders.succession([old])
+        for _ in range(2):
+            leaders.update({old: None, new: led})
+        assert has_successor()
+        assert nodes(leaders) == {led[0]: new}
+
+
+def test_a_leader_that_resumes_does_not_succeed_its_killed_successor():
+    leaders = leaders_after_faults_began({1: YES})
+    for _ in range(2):
+        leaders.update({2: YES}, paused=[1])
+    has_successor = leaders.succession([2])
+    leaders.update({1: YES}, down=[2])
+    assert not has_successor()
+
+
+@pytest.mark.parametrize("led", [YES, ("a",)])
 def test_a_stale_leader_does_not_succeed_its_killed_successor(led):
     leaders = leaders_after_faults_began({1: led})
     leaders.update({1: led, 2: led})
