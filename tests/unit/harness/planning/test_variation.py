@@ -19,7 +19,7 @@ from gong.harness.planning.memory import with_injected
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.coverage import do_nodes_talk
 from gong.harness.run.stored.replay import restated
-from tests.support.harness.planned_searches import planned_search
+from tests.support.harness.planned_searches import planned_search, run_of
 from tests.support.harness.varied_systems import (
     Declaring,
     Server,
@@ -99,15 +99,14 @@ def test_a_named_partition_is_also_aimed_but_a_named_kill_spares_the_majority():
 
 
 @pytest.mark.medium
-def test_a_promise_of_progress_gets_runs_that_leave_a_majority_alone():
-    def sparing(prepared):
-        kinds = [
-            run.kinds.values() for run in prepared if run.kinds and Need.DISK not in needs(run)
-        ]
-        return sum(all(kind.is_confined for kind in each) for each in kinds)
-
-    fixed = {"time_limit_s": 20.0}
-    assert sparing(runs(progress_within_s=10.0, **fixed)) > sparing(runs(**fixed))
+def test_a_promise_of_progress_gets_runs_that_leave_a_majority_alone(monkeypatch):
+    test = gong.Test(Server)
+    for seed in range(5):
+        assert run_of("progress", monkeypatch, test, seed=seed, nodes=3) is None
+        run = run_of("progress", monkeypatch, test, seed=seed, nodes=3, progress_within_s=10.0)
+        assert run.kinds
+        assert all(kind.is_confined for kind in run.kinds.values())
+        assert Need.DISK not in needs(run)
 
 
 def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
