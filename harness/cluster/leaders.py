@@ -155,7 +155,10 @@ class Leaders:
         self.claimants = [*dict.fromkeys(claim.node for claim in claims)]
 
     def _end_replaced_claims(self, silent: Collection[int]) -> None:
-        """An adapter may say no only by an exception, and the node may later lead again."""
+        """End the claims of silent nodes that have been replaced, so that a later claim counts as new.
+
+        Some adapters never return False, but raise an exception for a follower.
+        """
         placed = {shard.claim for shard in self._shards}
         for key in [k for k, each in self._claims.items() if k[0] in silent and each not in placed]:
             del self._claims[key]

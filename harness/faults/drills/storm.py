@@ -102,7 +102,10 @@ class Storm(StormSteps):
             yield from self._reading_steps(resets=random.random() < reset_share)
 
     def _aims_at_catch_ups(self, random: Random) -> bool:
-        """A walk seldom leaves a node far behind by chance, so trials do that once each kind has had one."""
+        """Draw whether this trial leaves a node far behind on purpose, which a walk seldom does.
+
+        That begins only when each kind of fault has had a trial.
+        """
         nodes, stats = self._cluster.nodes, self._cluster.stats
         if len(nodes) < 3 or not {*self._allowed} <= {*stats.styles}:
             return False
@@ -112,7 +115,7 @@ class Storm(StormSteps):
     def _walk(
         self, kinds: Sequence[str], outage: str | None, reset_share: float, random: Random
     ) -> Iterator[Step]:
-        """Propose the load and the faults. A node misses each flood if there is a kind of `outage`."""
+        """Propose the load and the faults. If `outage` names a fault, it hits a node before each flood."""
         if sizes := _SIZES[-1] if outage else random.choice(_SIZES):
             yield _step("values", {"sizes": [*sizes]})
         writes, length = random.choice(_FLOODS), random.choice(LENGTHS)
@@ -159,14 +162,8 @@ class Storm(StormSteps):
             yield _step("heal", {"resets": resets})
         aim = "leader" if outage in OF_LEADERS else "follower"
         yield _step(outage, {"aim": aim, **self._kill_options(outage)})
-        yield self._serve_step(
-            {
-                "within_s": self._wait_s,
-                "writes": WRITES,
-                "writers": max(_WRITERS),
-                "awaited": WRITES,
-            }
-        )
+        flood = {"writes": WRITES, "writers": max(_WRITERS), "awaited": WRITES}
+        yield self._serve_step({"within_s": self._wait_s, **flood})
         yield _step("heal", {"resets": "break" in self._allowed, "waits": False})
         if step := self._aims.at_one_of(self._numbering.large(), self._wait_s, random):
             yield _step("serve", {"within_s": self._wait_s, "waits": False})
