@@ -93,10 +93,7 @@ def _explained(
         details = replace(details, anomaly=Anomaly.LOST_WRITE, headline=headline)
         closing = _describe_loss(key, read, step, proof, recovery)
     elif seen is not None:
-        closing = (
-            f"The write had not been lost, because {an_operation(seen.f)} found "
-            f"{show(key.found(seen))} later ({where(seen, shows_session=False)})."
-        )
+        closing = _describe_reappearance(key, write, step, seen)
     elif len(key.misses(read, write)) > 1 or any(
         begin < read.call_time for begin, _ in recovery.faults
     ):
@@ -110,6 +107,17 @@ def _explained(
     else:
         return details  # nothing suggests a loss
     return replace(details, reason=f"{details.reason} {closing}")
+
+
+def _describe_reappearance(
+    key: RegisterHistory, write: Operation, step: str, seen: Operation
+) -> str:
+    """Say what `seen` shows. If it found a newer write, the fate of `write` itself stays open."""
+    value, place = show(key.found(seen)), where(seen, shows_session=False)
+    evidence = f"{an_operation(seen.f)} found {value} later ({place})"
+    if key.found(seen) == key.written(write):
+        return f"The write had not been lost, because {evidence}."
+    return f"The write of {value} had also completed before {step}, and was not lost: {evidence}."
 
 
 def _describe_loss(

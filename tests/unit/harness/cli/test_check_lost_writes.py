@@ -87,7 +87,8 @@ def test_a_write_that_stays_missing_is_lost(tmp_path, script, header, closing):
     ("script", "header", "closing"),
     [
         (f"put 1; {CRASH}; get null; heal; get 1", RUN, "not been lost, because a get found 1"),
-        ("put 1; put 2; put 3; get 1; get 3", {}, "not been lost, because a get found 3"),
+        # Nothing shows whether the write of 2 was lost.
+        ("put 1; put 2; put 3; get 1; get 3", {}, "write of 3 had also completed before step 3"),
         (f"put 1; {CRASH}; get null; put 2; heal; get 2", RUN, f"history does not show {OPEN}"),
         # Another write explains the later read of 1.
         (f"put 1; {CRASH}; get null; put 1; get 1", RUN, OPEN),
