@@ -268,7 +268,8 @@ def reject_placeholder(read: Operation) -> None:
         f"{place_of(read)}: {read.f} returned {show(read.output)}, which was never written. "
         "Record a missing value as null and a timeout as info. If it stands for a missing value in "
         f"JSON or CSV, pass --field {shlex.quote(f'output=FIELD:{word}=null')} with the name of "
-        "the result's field; otherwise, if this is the initial value, pass --initial"
+        "the result's field. For a recorded method, give its gong.Call an `output` that returns "
+        "None instead. If this is the initial value, pass --initial"
     )
 
 

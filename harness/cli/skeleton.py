@@ -36,7 +36,7 @@ _OF_RECORDS: Final = ("gong", "operations", "json", "csv", "porcupine")
 
 _NO_HISTORY: Final = re.compile(r"<!doctype html|<html|:valid\?|\{\\rtf", re.IGNORECASE)
 
-_SAVE: Final = "Save this as reader.py, replace each `...`, and pass --reader reader.py.\n"
+_SAVE: Final = "Save this as reader.py, check it, replace any `...`, and pass --reader reader.py.\n"
 
 _FOR_RECORDS: Final = "import gong\ndef read(path):\n    for line, r in gong.records(path):"
 _FOR_TEXT: Final = "def read(path):\n    for line, text in enumerate(open(path), 1):"

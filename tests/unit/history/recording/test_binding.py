@@ -133,7 +133,7 @@ def test_a_default_may_also_be_stored(record):
 
 
 @pytest.mark.parametrize(
-    "missing", [object(), enum.Enum("Missing", "IT").IT, Wrapper(None)], ids=range(3)
+    "missing", [object(), enum.Enum("Missing", "IT").IT, Wrapper(None), -1], ids=range(4)
 )
 def test_a_sentinel_convicts_nothing(missing):
     class Own(Cache):
