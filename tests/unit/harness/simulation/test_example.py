@@ -43,6 +43,7 @@ def test_no_scenario_fails_after_the_bug_is_fixed(example: ModuleType) -> None:
         assert isinstance(example.judge(seed, example.FixedStore), Linearizable)
 
 
+@pytest.mark.slow
 def test_a_failing_scenario_names_its_seed_and_shows_its_last_events(
     pytester: pytest.Pytester,
 ) -> None:

@@ -132,7 +132,7 @@ RIGHT = {name: text_of("green") for name, text_of in FORMATS.items()} | {
 }
 
 
-@pytest.mark.medium
+@pytest.mark.slow
 @pytest.mark.parametrize("text", RIGHT.values(), ids=RIGHT)
 def test_a_right_file_is_read_wherever_its_beginning_ends(monkeypatch, text):
     expected, packed = [*load(io.BytesIO(text.encode())).operations], gzip.compress(text.encode())
