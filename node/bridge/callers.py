@@ -9,7 +9,11 @@ runs them without an event loop.
 import threading
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any, Protocol, cast
+from typing import Any, Final, Protocol, cast
+
+_SLEEP_MAX_S: Final = 0.5
+"""A signal that comes just before a wait for a lock, or to another thread, does not end that wait.
+Python runs its handler only when the main thread wakes up."""
 
 Disarm = Callable[[BaseException | None], bool]
 """Takes the exception that ends a block, and returns whether only the signal has caused it."""
@@ -83,13 +87,13 @@ class BlockingSignal(Signal):
         self._asleep = _this_thread.asleep
         while not self.is_set:
             _this_thread.raise_if_cancelled()
-            self._asleep.acquire()
+            self._asleep.acquire(timeout=_SLEEP_MAX_S)
 
     def block(self) -> None:
         """Wait until the event is set, even in a block that was cancelled."""
         self._asleep = _this_thread.asleep  # one thread may leave a block that another entered
         while not self.is_set:
-            self._asleep.acquire()
+            self._asleep.acquire(timeout=_SLEEP_MAX_S)
 
     async def wait_through(self, hurry: Callable[[], None]) -> BaseException | None:
         try:

@@ -2,6 +2,7 @@
 
 # ruff: noqa: PT012, TID251 - these tests are about blocks outside Trio
 
+import _thread
 import asyncio
 import os
 import threading
@@ -13,6 +14,7 @@ import trio
 import trio.testing
 
 from gong.node.bridge import Blocking, bridged
+from gong.node.bridge.callers import BlockingCaller, BlockingSignal, finish
 from tests.support.node.loops import TIMEOUT_S, nothing_left, on_asyncio
 
 
@@ -260,3 +262,18 @@ def test_ctrl_c_just_before_the_block_closes_the_object(monkeypatch):
     monkeypatch.setattr(Blocking, "__init__", interrupt)
     with pytest.raises(KeyboardInterrupt), open_toy():
         pytest.fail("the block ran")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("wait", [BlockingSignal.block, lambda signal: finish(signal.wait())])
+def test_ctrl_c_ends_a_wait_even_if_it_does_not_interrupt_the_system_call(wait):
+    signal = BlockingSignal(BlockingCaller())
+    timers = threading.Timer(0.1, _thread.interrupt_main), threading.Timer(10, signal.set)
+    with pytest.raises(KeyboardInterrupt):
+        for timer in timers:
+            timer.start()
+        wait(signal)
+    for timer in timers:
+        timer.cancel()
+        timer.join()
+    assert not signal.is_set
