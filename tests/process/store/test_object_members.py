@@ -208,7 +208,8 @@ async def test_a_removal_that_would_stop_the_object_is_rejected(tmp_path):
 async def test_a_join_that_cannot_succeed_says_why(tmp_path, monkeypatch):
     own, nobody = (f"127.0.0.1:{port}" for port in free_ports(2, Random()))
     monkeypatch.setattr(membership, "UNHEARD_S", 1)
-    async with open_group(Notes, tmp_path) as group:
+    timing = Timing(election_timeout_ticks=150)  # so that the leader stays on a busy machine
+    async with open_group(Notes, tmp_path, timing=timing) as group:
         await group[1].remove_member(3)
         for me, options, message in (
             (3, {}, "replica 3 was removed"),
