@@ -10,6 +10,8 @@ import trio
 from gong.harness.simulation.programs import simulate
 from tests.support.user_package import user_package as user_package  # noqa: PLC0414 - a fixture
 
+pytestmark = pytest.mark.medium
+
 STOCK = """
 from time import monotonic
 SEEN = []

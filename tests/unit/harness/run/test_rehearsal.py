@@ -10,6 +10,8 @@ from gong.harness.run.early_mistakes import forked
 from gong.harness.run.phases.rehearsal import parts_of, rehearse
 from gong.history import Operation, Outcome
 
+pytestmark = pytest.mark.medium
+
 SOURCE = """\
 import gong, os
 from collections import Counter

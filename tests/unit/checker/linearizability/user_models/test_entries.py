@@ -129,6 +129,7 @@ class Registry(dict):
 ON_DICT = {"__setitem__": 2, "setdefault": 2, "pop": 2, "get": 1, "__contains__": 1}
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("kind", "arities"),
     [
