@@ -96,7 +96,7 @@ class LockServers(Members):
 
 def request(context):
     # The names change every two seconds, as if their clients had crashed.
-    name = f"{context.random.choice('ABC')}{context.time // 2:.0f}"
+    name = f"{context.random.choice('AB')}{context.time // 2:.0f}"
     return gong.Request(context.random.choice(["acquire"] * 4 + ["release"]), value=name)
 
 
