@@ -116,6 +116,7 @@ class CatchingUp(Drill):
         """The nodes with which the victim has formed a majority in order to catch up."""
         self._behind: list[int] = []
         self._majority: Sequence[int] = cluster.nodes
+        self._has_tried_reading = False
         cluster.count_effect(0)
         cluster.stats.survey.presumes_snapshots = True
         with trio.move_on_at(cluster.deadline):
@@ -123,6 +124,8 @@ class CatchingUp(Drill):
                 await super().perform_trial(cluster, random)
                 await cluster.undo()
             await self.heal_and_read(cluster, own)
+            if not self._has_tried_reading:  # shrinking has removed that step, so none is missing
+                cluster.count_effect()
 
     def _victim(self) -> int:
         return self._cluster.host_of((self._cluster.targets or self._cluster.nodes)[0])
@@ -255,7 +258,7 @@ class CatchingUp(Drill):
 
     async def _lead(self, cluster: ClusterControl, random: Random) -> None:
         """Put the victim into a majority in which only it has the last write, and read through it."""
-        victim = self._victim()
+        victim, self._has_tried_reading = self._victim(), True
         others = sorted(self._others(), key=self._helpers.__contains__)
         self._withheld = [link for link in self._withheld if link[0] in self._helpers]
         await self._keep_together([victim, *others[: len(cluster.nodes) // 2]])
@@ -272,6 +275,7 @@ class CatchingUp(Drill):
 
     async def _restart_all(self, cluster: ClusterControl, random: Random) -> None:
         """Make all nodes start from their snapshots, and read as soon as one serves."""
+        self._has_tried_reading = True
         cluster.begin(*cluster.nodes, step="kill-all")
         await cluster.kill(*cluster.nodes)
         self._reset(self._withheld)

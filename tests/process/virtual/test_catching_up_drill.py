@@ -9,6 +9,7 @@ import pytest
 
 from benchmarks.scoreboard.hashicorp import adapter
 from gong.harness.faults.exclusions import effects_of
+from gong.harness.faults.plan import PlannedFault, Step
 from gong.harness.loading.jobs import prepare, prepare_replay
 from gong.harness.run.launch import launch
 from gong.harness.run.stored.directory import RunDirectory
@@ -29,11 +30,11 @@ def _server():
     subprocess.run(["sh", Path(adapter.__file__).with_name("build.sh")], check=True)
 
 
-def run(out, name, trials, *left_out, kept=10, drill="catching-up", seed=1):
+def run(out, name, trials, *left_out, kept=10, drill="catching-up", seed=1, plan=None):
     options = {"system": f"{adapter.__file__}:{name}", "faults": (drill, *left_out)}
     options |= {"virtual_time": True, "seed": seed, "rate": 15, "clients": 18, "time_limit_s": 200}
     options |= {"settings": (f"snapshot-count={kept}",), "trials": trials, "out": out}
-    return launch(prepare(options))
+    return launch(prepare(options, plan=plan))
 
 
 def test_a_follower_that_has_installed_a_snapshot_serves_a_deleted_key(tmp_path):
@@ -66,6 +67,13 @@ def test_the_correct_server_passes_without_a_crash_that_is_left_out_and_the_run_
     logs = "".join(log.read_text() for log in finished.path.glob("logs/*.log"))
     assert logs.count("Installed remote snapshot") >= 2
     assert launch(prepare_replay(finished.path, {})).result["replay"] == "identical"
+
+
+def test_a_trial_that_was_shrunk_to_its_first_steps_can_pass(tmp_path):
+    kept = {"write": {}, "leave-behind": {}, "change": {"count": 5}}
+    steps = tuple(Step(kind=kind, target=2, options=kept[kind], stays=True) for kind in kept)
+    plan = (PlannedFault(kind="catching-up", start_s=2, length_s=0.1, steps=steps),)
+    run(tmp_path, "hashicorp", 1, plan=plan).assert_passed()
 
 
 def test_one_trial_crashes_a_follower_ever_further_into_its_snapshot_and_the_run_repeats(tmp_path):
