@@ -124,7 +124,8 @@ class CatchingUp(Drill):
                 await super().perform_trial(cluster, random)
                 await cluster.undo()
             await self.heal_and_read(cluster, own)
-            if not self._has_tried_reading:  # shrinking has removed that step, so none is missing
+            # Shrinking may remove the step that reads. A trial without any work still has no effect.
+            if (self._keys or self._behind) and not self._has_tried_reading:
                 cluster.count_effect()
 
     def _victim(self) -> int:
@@ -258,7 +259,8 @@ class CatchingUp(Drill):
 
     async def _lead(self, cluster: ClusterControl, random: Random) -> None:
         """Put the victim into a majority in which only it has the last write, and read through it."""
-        victim, self._has_tried_reading = self._victim(), True
+        self._has_tried_reading = True
+        victim = self._victim()
         others = sorted(self._others(), key=self._helpers.__contains__)
         self._withheld = [link for link in self._withheld if link[0] in self._helpers]
         await self._keep_together([victim, *others[: len(cluster.nodes) // 2]])

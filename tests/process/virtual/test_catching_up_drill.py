@@ -76,6 +76,11 @@ def test_a_trial_that_was_shrunk_to_its_first_steps_can_pass(tmp_path):
     run(tmp_path, "hashicorp", 1, plan=plan).assert_passed()
 
 
+def test_a_trial_without_steps_has_no_effect(tmp_path):
+    plan = (PlannedFault(kind="catching-up", start_s=2, length_s=0.1, steps=()),)
+    assert run(tmp_path, "hashicorp", 1, plan=plan).result["bites"]["catching-up"] == 0
+
+
 def test_one_trial_crashes_a_follower_ever_further_into_its_snapshot_and_the_run_repeats(tmp_path):
     finished = run(tmp_path, "hashicorp", 1, drill="catching-up-crashes")
     finished.assert_passed()
